@@ -63,12 +63,12 @@ class FakeLoad:
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda pod: self._put("pods", pod), pods))
 
-    def add_databases(self, numbers: range) -> None:
-        """Add protected Deployments, each with a ready pod and an attached disk."""
+    def add_databases(self, numbers: range, labels: Obj = PROTECTED) -> None:
+        """Add Deployments, each with a ready pod and an attached disk."""
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(self._add_database, numbers))
+            list(pool.map(lambda number: self._add_database(number, labels), numbers))
 
-    def _add_database(self, number: int) -> None:
+    def _add_database(self, number: int, labels: Obj) -> None:
         name, namespace, node = f"db-{number}", _choose_namespace(number), self._choose_node(number)
         common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": "fake"}, {"storage": "10Gi"}
         bound = {
@@ -94,7 +94,7 @@ class FakeLoad:
         self._put("volumeattachments", attached | {"status": {"attached": True}})
         template = {"metadata": {"labels": {"app": name}}, "spec": pod["spec"] | {"nodeName": ""}}
         spec = {"selector": {"matchLabels": {"app": name}}, "template": template, "strategy": {"type": "Recreate"}}
-        metadata = {"labels": PROTECTED, "generation": 1}
+        metadata = {"labels": labels, "generation": 1}
         paused = spec | {"paused": True, "replicas": 1}  # or the controller would make a ReplicaSet
         self._put("deployments", _make("apps/v1", "Deployment", name, namespace, metadata, spec=paused))
 

@@ -2,6 +2,7 @@
 
 import gc
 import os
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -10,6 +11,8 @@ from hypothesis import HealthCheck, settings
 _OF_A_CLUSTER = ("HAMGR_CONFIG", "HAMGR_CLUSTER", "HAMGR_ETCD_ENDPOINTS", "HAMGR_SANDBOX_DIR", "KUBECONFIG", "ETCDCTL_")
 for _name in [name for name in os.environ if name.startswith(_OF_A_CLUSTER)]:
     del os.environ[_name]
+if Path("~/.kube/config").expanduser().exists():  # `hamgr` without settings would use it
+    os.environ["KUBECONFIG"] = os.devnull
 
 # Trust no public authority: aiohttp would parse them all at each import, and pymysql for each connection.
 os.environ["SSL_CERT_FILE"] = os.devnull

@@ -278,6 +278,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: HAMGR_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: HAMGR_RELEASE
+              value: "hamgr"
             - name: HAMGR_CONFIG
               value: /etc/hamgr/hamgrd.yaml
           ports:

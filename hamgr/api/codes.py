@@ -20,7 +20,7 @@ class Code:
     """severity: in the status. A notice leaves `CLUSTER OK`. Some warnings are raised to critical once they last.
 
     answer: for the resource that the finding names, else for all on its node, else for the whole cluster.
-    remedy: in short; the finding's text has the details.
+    remedy: in short; the finding's text has the details. `spell_remedy` fills in NAME and NODE.
     hold: how it delays the fence of a protected pod.
     refuses: `protect` and `adopt` refuse a workload for which the doctor finds it.
     ends_protection: the workload has no verdict any more, so the doctor fails for the finding itself.
@@ -38,7 +38,7 @@ class Code:
     only_cluster_wide: bool = False
 
 
-_ADD_NODE = "Make another node fit the pod and its disk, or add one"
+_ADD_NODE = "Repair the node that is down, if any. Otherwise make another node fit the pod and its disk, or add one"
 _FENCE_POWER = "Use a trusted CSI driver, or add a fencing level that powers the node off"
 _SEE_LEADER = "Check the hamgrd pods or services, and their logs"
 
@@ -50,7 +50,10 @@ _OBSTACLES = {
     "etcd-dies-with-node": Code(WARNING, NO, "Run three healthy etcd members on three nodes"),
     "fencing-disabled": Code(WARNING, NO, "Set fencing-enabled: true", spares_resources=True),
     "kubelet-silent": Code(WARNING, NO, "Restore the kubelets' connection to the API server", only_cluster_wide=True),
-    **dict.fromkeys(("label-invalid", "label-lost"), Code(WARNING, NO, "Run `hamgr protect`", ends_protection=True)),
+    "kubernetes-old": Code(WARNING, NO, "Upgrade Kubernetes", refuses=True),
+    **dict.fromkeys(
+        ("label-invalid", "label-lost"), Code(WARNING, NO, "Run `hamgr protect NAME`", ends_protection=True)
+    ),
     "maintenance": Code(WARNING, NO, "Run `hamgr maintenance off`"),
     "no-configuration": Code(WARNING, NO, "Protect a workload, or apply a cluster file"),
     "no-leader": Code(CRITICAL, NO, _SEE_LEADER),
@@ -58,9 +61,9 @@ _OBSTACLES = {
     NOT_CHECKED: Code(WARNING, UNCHECKED, "Wait for the first check"),
     "plan-violation": Code(WARNING, NO, "Attach `hamgr report` to a bug report"),
     "resource-blocked": Code(CRITICAL, NO, "Fix the cause, then run `hamgr cleanup`"),
-    "resource-unmanaged": Code(WARNING, NO, "Run `hamgr manage` or `hamgr maintenance off`"),
+    "resource-unmanaged": Code(WARNING, NO, "Run `hamgr manage NAME` or `hamgr maintenance off`"),
     "rights-missing": Code(WARNING, NO, "Give hamgrd the missing rights", refuses=True),
-    "single-hamgrd": Code(WARNING, NO, "Run hamgrd on a second node", refuses=True),
+    "single-hamgrd": Code(WARNING, NO, "Get hamgrd running on a second node; if one is down, repair it", refuses=True),
     "status-old": Code(CRITICAL, NO, _SEE_LEADER),
     "status-too-large": Code(WARNING, UNCHECKED, "Run `hamgr doctor`, and fix the most frequent finding"),
     "store-full": Code(CRITICAL, UNSURE, "Switch to the profile etcd, or use a smaller cluster file"),

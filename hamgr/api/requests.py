@@ -343,10 +343,20 @@ class CheckDisks(Request[DiskFindings]):
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """One check, and what it found."""
+    """One check, and what it found. skipped: why it has checked nothing."""
 
     name: str
     findings: tuple[Finding, ...]
+    skipped: str = field(default="", metadata=ADDED)
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A workload that hamgr does not protect, and what would stand against its failover if it did."""
+
+    workload: str
+    findings: tuple[Finding, ...] = ()
+    nodes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -363,6 +373,7 @@ class Diagnosis:
 
     checks: tuple[CheckResult, ...]
     servers: tuple[SingleServer, ...] = field(default=(), metadata=ADDED)
+    candidates: tuple[Candidate, ...] = field(default=(), metadata=ADDED)
 
     @property
     def findings(self) -> list[Finding]:
@@ -381,6 +392,7 @@ class Diagnose(Request[Diagnosis]):
     only_asks = True
     answer = Diagnosis
     text: str = ""
+    with_candidates: bool = field(default=False, metadata=ADDED)  # also judge each unprotected workload
 
 
 @dataclass(frozen=True, slots=True)

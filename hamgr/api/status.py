@@ -271,6 +271,7 @@ class Finding:
     severity: str = WARNING  # warning, critical
     resource: str = ""
     node: str = ""
+    cause: str = ""  # a node whose failure explains it
 
     def __post_init__(self) -> None:
         if codes.look_up(self.code).severity == CRITICAL:

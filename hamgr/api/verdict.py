@@ -33,8 +33,14 @@ class Verdict:
         return next((each.text for each in self.reasons if look_up(each.code).hold == hold), "")
 
     def to_value(self) -> dict[str, object]:
-        reasons = [{"code": each.code, "text": each.text, "remedy": look_up(each.code).remedy} for each in self.reasons]
+        reasons = [{"code": each.code, "text": each.text, "remedy": spell_remedy(each)} for each in self.reasons]
         return {"answer": self.answer, "reasons": reasons}
+
+
+def spell_remedy(finding: Finding) -> str:
+    """Return the short remedy of its code, with its own names in the commands."""
+    remedy = look_up(finding.code).remedy
+    return remedy.replace("NODE", finding.node or "NODE").replace("NAME", finding.resource or "NAME")
 
 
 def is_obstacle(finding: Finding) -> bool:
@@ -83,7 +89,7 @@ class Verdicts:
         parts = [part.id for part in top.leaves()]
         found = self._select(top.id, *parts, *map(base_of, parts), *leaf.nodes)
         if leaf.maintenance or leaf.blocked or not leaf.managed:
-            text = f"hamgr may not move {leaf.id}. {look_up(_UNMANAGED).remedy}"
+            text = f"hamgr may not move {leaf.id}. {spell_remedy(Finding(_UNMANAGED, '', resource=top.id))}"
             found = [Finding(_UNMANAGED, text, resource=leaf.id), *(each for each in found if each.code != _UNMANAGED)]
         return judge(each for each in found if not look_up(each.code).spares_resources)
 

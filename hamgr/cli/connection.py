@@ -43,6 +43,7 @@ class Target:
     open: Callable[[], Store] | None = None
     kubernetes: KubeConfig | None = None  # as given to `kubectl hamgr`
     namespace: str = ""  # hamgr's own, likewise
+    locate: Callable[[], str] | None = None  # asks Kubernetes for that namespace, if none was given
 
 
 def target(ctx: click.Context) -> Target:
@@ -58,6 +59,16 @@ def resolve(option: Path | None, environment: Mapping[str, str] | None = None) -
     named = option or (Path(environment[ENV_CONFIG]) if environment.get(ENV_CONFIG) else None)
     endpoints = tuple(part.strip() for part in environment.get(ENV_ENDPOINTS, "").split(",") if part.strip())
     return Target(named, endpoints, environment.get(ENV_CLUSTER, ""))
+
+
+def has_settings() -> bool:
+    """Return whether the environment or this machine's hamgrd says where the store is."""
+    return bool(os.environ.get(ENV_CONFIG) or os.environ.get(ENV_ENDPOINTS)) or DEFAULT_CONFIG.exists()
+
+
+def has_kubeconfig() -> bool:
+    paths = os.environ.get("KUBECONFIG") or "~/.kube/config"
+    return any(Path(each).expanduser().is_file() for each in paths.split(os.pathsep))
 
 
 def store_config(target: Target) -> StoreConfig:
@@ -118,6 +129,8 @@ def find_cluster_name(target: Target) -> str:
 
 def find_own_namespace(target: Target) -> str:
     """Return the namespace in which hamgr keeps its own objects. Raises CommandError."""
+    if target.locate is not None:
+        return target.locate()
     named = target.namespace or _text(_mapping(_settings(target)[0], "kubernetes"), "namespace")
     return named or os.environ.get("HAMGR_NAMESPACE") or "hamgr-system"
 
@@ -140,7 +153,7 @@ def _no_endpoint(named: Path | None, settings: Mapping[str, Any]) -> str:
     return (
         f"no etcd endpoint is known: set {ENV_ENDPOINTS}=https://HOST:2379, or name hamgrd's settings file with "
         f'--config or {ENV_CONFIG} (default {DEFAULT_CONFIG}); for a sandbox: eval "$(hamgr sandbox env)". '
-        "If hamgr was installed with Helm, write `kubectl hamgr` for `hamgr`"
+        "If hamgr was installed with Helm, set KUBECONFIG instead"
     )
 
 

@@ -2,46 +2,56 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import click
 
 from hamgr.api.codes import look_up
 from hamgr.api.exits import Exit
-from hamgr.api.requests import CheckResult, Diagnose, Diagnosis
-from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten, some_of
-from hamgr.api.verdict import Verdict, Verdicts, is_obstacle
+from hamgr.api.requests import Candidate, CheckResult, Diagnose, Diagnosis
+from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten
+from hamgr.api.verdict import Verdict, Verdicts, is_obstacle, judge
 from hamgr.api.wire import to_value
+from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.cluster_file import read_cluster_file
-from hamgr.cli.connection import open_store, target
+from hamgr.cli.connection import Target, open_store, target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.helm_values import fetch_values, format_namespaces
+from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
+from hamgr.cli.render.diagnosis import render_candidates, render_verdicts
+from hamgr.cli.render.diagnosis import render_diagnosis as render_diagnosis
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
 from hamgr.cli.status import fetch_checked
+from hamgr.store.requests import RequestRefused
+from hamgr.store.store import Store
 
 DIAGNOSIS_S = 90.0
 BY_CALLER = "next pods, with your rights"
 _FAILED = "Something cannot fail over, or only after a wait: see FAIL above."
+_OLD_LEADER = CheckResult(
+    "failover of unprotected workloads",
+    (),
+    "the leader is older than this command, and also passes checks that had nothing to check",
+)
 
 
-def render_diagnosis(diagnosis: Diagnosis) -> str:
-    lines = []
-    for check in diagnosis.checks:
-        is_critical = any(finding.severity == CRITICAL for finding in check.findings)
-        lines.append(f"{'FAIL' if is_critical else 'warn' if check.findings else 'ok':6}{check.name}")
-        lines += [f"        {finding.text} [{finding.code}]" for finding in check.findings]
-    return "\n".join(lines)
+@dataclass(frozen=True, slots=True)
+class _Report:
+    """condition: under which the verdicts on the candidates hold. blindness: as in `Preview`."""
 
-
-def _render_verdicts(verdicts: Mapping[str, Verdict]) -> Iterator[str]:
-    names: dict[str, list[str]] = {}
-    for name, verdict in verdicts.items():
-        names.setdefault(str(verdict), []).append(name)
-    return (f"Can fail over: {answer}: {some_of(each)}" for answer, each in names.items())
+    diagnosis: Diagnosis
+    status: StatusDoc
+    condition: str
+    conclusion: str
+    code: int
+    is_installed: bool | None = True
+    blindness: str = ""
 
 
 def _check_state(status: StatusDoc, verdicts: Iterable[Verdict], known: Diagnosis) -> CheckResult:
@@ -63,32 +73,141 @@ def _grade(finding: Finding, *, is_reason: bool = False) -> Finding:
     )
 
 
-@click.command()
-@click.option("-f", "--file", type=click.Path(path_type=Path, readable=False), help="Check this cluster file instead.")
-@output_option()
-@click.pass_context
-def doctor(ctx: click.Context, file: Path | None, output: str) -> int:
-    """Check whether everything can fail over, and change nothing. Exits with 1 if not, or only after a wait."""
+def _ask_leader(store: Store, text: str) -> Diagnosis:
+    try:
+        return ask_through(store, Diagnose(text, with_candidates=True), DIAGNOSIS_S)
+    except RequestRefused as error:
+        if error.exit_code != Exit.CONFIG:
+            raise
+    diagnosis = ask_through(store, Diagnose(text), DIAGNOSIS_S)  # an older leader refuses the new field
+    return replace(diagnosis, checks=(*diagnosis.checks, _OLD_LEADER))
+
+
+def _add_state(candidate: Candidate, status: StatusDoc) -> Candidate:
+    """Add what stops every failover from its nodes now, such as maintenance."""
+    general = (each for each in status.found if not each.resource and each.node in ("", *candidate.nodes))
+    found = (each for each in general if is_obstacle(each) and each.code != "no-configuration")
+    return replace(candidate, findings=tuple(dict.fromkeys((*candidate.findings, *found))))
+
+
+def _examine_with_leader(where: Target, file: Path | None) -> _Report:
+    """Raises Absence."""
     text = read_cluster_file(file)[1] if file else ""
-    with closing(open_store(target(ctx))) as store:
-        diagnosis = ask_through(store, Diagnose(text), DIAGNOSIS_S)
+    with closing(open_running_store(where, open_store)) as store:
+        diagnosis = _ask_leader(store, text)
         status = StatusDoc("") if file else fetch_checked(store)
-    if own := rehearse_as_caller(target(ctx), diagnosis.findings):
+    candidates = tuple(_add_state(each, status) for each in diagnosis.candidates)
+    if own := rehearse_as_caller(where, diagnosis.findings):
         diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(map(_grade, own)))))
     checked = status.with_more(each for each in diagnosis.findings if each.resource)
-    verdicts = dict(Verdicts(checked).judge_all())
     if not file:
         state = _check_state(status, (verdict for _, verdict in Verdicts(status).judge_all()), diagnosis)
         diagnosis = Diagnosis((*diagnosis.checks, state))
-    if output != TEXT:
-        failover = {name: verdict.to_value() for name, verdict in verdicts.items()}
-        document = {"passed": diagnosis.passed, **to_value(diagnosis), "failover": failover}
-        click.echo(as_document(document | {"zones": judge_zone_losses(checked)}, output))
+    if not diagnosis.passed:
+        conclusion = _FAILED
+    elif not (file or status.protected or any(leaf.id != "fencing" for leaf in status.leaves())):
+        conclusion = "No workload is protected, so nothing fails over yet."
     else:
-        click.echo(
-            "\n".join([render_diagnosis(diagnosis), "", *explain_zone_losses(checked), *_render_verdicts(verdicts)])
-        )
-        click.echo("No check found an obstacle to a failover." if diagnosis.passed else _FAILED)
-        if not (file or status.protected or any(leaf.id != "fencing" for leaf in status.leaves())):
-            click.echo("No workload is protected. To check one: hamgr protect deployment/NAME --dry-run")
-    return Exit.OK if diagnosis.passed else Exit.ERROR
+        conclusion = f"No check found an obstacle to a failover{' of what hamgr protects' if candidates else ''}."
+    code = Exit.OK if diagnosis.passed else Exit.ERROR
+    return _Report(replace(diagnosis, candidates=candidates), checked, "if you protected them", conclusion, code)
+
+
+def _examine_alone(where: Target, absence: Absence, *, with_dry_runs: bool) -> _Report:
+    with open_as_user(where) as kube:
+        preview = open_preview(kube, where)
+        diagnosis = preview.diagnose(with_dry_runs=with_dry_runs)
+    conclusion = f"{absence}."
+    if preview.blindness:
+        conclusion = f"There may be workloads that you cannot see.\n{conclusion}"
+    elif not diagnosis.candidates:
+        conclusion = f"Found no workload with a ReadWriteOnce disk to protect.\n{conclusion}"
+    condition = "if it ran with the suggested values and its default fencing"
+    return _Report(
+        diagnosis, StatusDoc(""), condition, conclusion, absence.code, absence.is_installed, preview.blindness
+    )
+
+
+def _suggest_values(where: Target, report: _Report) -> tuple[dict[str, object], str]:
+    """Raises CommandError."""
+    if report.blindness:
+        raise CommandError(report.blindness, Exit.NO_PERMISSION)
+    workloads = (*report.diagnosis.candidates, *(Candidate(each.id) for each in report.status.protected))
+    return fetch_values(where, workloads, is_new=report.is_installed is False)
+
+
+def _describe(report: _Report) -> dict[str, object]:
+    candidates = {
+        each.workload: judge(each.findings).to_value()
+        | {"notices": [to_value(one) for one in each.findings if not is_obstacle(one)]}
+        for each in report.diagnosis.candidates
+    }
+    return {
+        "passed": report.code == Exit.OK,
+        **to_value(report.diagnosis),
+        "failover": {name: verdict.to_value() for name, verdict in Verdicts(report.status).judge_all()},
+        "zones": judge_zone_losses(report.status),
+        "installed": report.is_installed,
+        "conclusion": report.conclusion,
+        "candidates": candidates,
+    }
+
+
+def _render(report: _Report, where: Target) -> Iterator[str]:
+    yield f"{render_diagnosis(report.diagnosis)}\n"
+    yield from render_candidates(
+        f"Could hamgr fail over these workloads, {report.condition}?", report.diagnosis.candidates
+    )
+    yield from explain_zone_losses(report.status)
+    yield from render_verdicts(dict(Verdicts(report.status).judge_all()))
+    yield report.conclusion
+    if where.kubernetes and (where.kubernetes.context or where.kubernetes.kubeconfig):
+        yield "The printed commands use your current context. Switch it to this cluster before you paste one."
+
+
+@click.command()
+@click.option("-f", "--file", type=click.Path(path_type=Path, readable=False), help="Check this cluster file instead.")
+@click.option(
+    "--values", "only_values", is_flag=True, help="Print only the Helm values for this cluster, and exit with 0."
+)
+@click.option(
+    "--namespaces-with", metavar="NAMES", help="Print only the installed `namespaces` and these, for Helm's --set."
+)
+@output_option()
+@click.pass_context
+def doctor(
+    ctx: click.Context, file: Path | None, output: str, only_values: bool = False, namespaces_with: str | None = None
+) -> int:
+    """Check whether everything can fail over, and change nothing. Exits with 1 if not, or only after a wait.
+
+    It also judges each unprotected workload with a ReadWriteOnce disk, and suggests Helm values. That works before
+    hamgr is installed, and the exit code is then 105.
+    """
+    where = target(ctx) or Target()
+    if bool(file) + only_values + (namespaces_with is not None) > 1:
+        raise click.UsageError("--file, --values and --namespaces-with cannot be combined: choose one", ctx)
+    if namespaces_with is not None:
+        click.echo(format_namespaces(where, namespaces_with))
+        return Exit.OK
+    try:
+        report = _examine_with_leader(where, file)
+    except Absence as absence:
+        if file:
+            raise
+        report = _examine_alone(where, absence, with_dry_runs=not only_values)
+    values, values_file = None, ""
+    try:
+        if only_values or (where.open is not None and not file):
+            values, values_file = _suggest_values(where, report)
+    except CommandError as error:
+        values_file = f"No Helm values are suggested: {error}"
+        if only_values:
+            raise CommandError(f"cannot suggest Helm values: {error}", error.code) from None
+    if only_values:
+        click.echo(as_document(values, output) if output == "json" else values_file)
+        return Exit.OK
+    if output != TEXT:
+        click.echo(as_document(_describe(report) | {"values": values}, output))
+    else:
+        click.echo("\n".join((*_render(report, where), "", values_file)).rstrip())
+    return report.code

@@ -10,12 +10,17 @@ import os
 import sys
 from collections.abc import Sequence
 from contextlib import ExitStack, closing, suppress
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from urllib.parse import quote
 
 from hamgr.api.published import FIELD
-from hamgr.cli.connection import DEFAULT_CONFIG, ENV_CLUSTER, ENV_CONFIG, ENV_ENDPOINTS, Target, open_light_store
+from hamgr.cli.connection import (
+    ENV_CLUSTER,
+    Target,
+    has_settings,
+    open_light_store,
+)
 from hamgr.cli.exits import CommandError
 from hamgr.cli.group import NEEDS_WSL, complain, run
 from hamgr.cli.kubectl_words import is_count
@@ -25,16 +30,17 @@ from hamgr.cluster.profile_choice import LIGHT, fetch_secret, list_clusters, rea
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
+from hamgr.kube.install import DEFAULT_NAMESPACE, find_install
 from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER, POD
 from hamgr.store.store import Store
 
-NAMESPACE = "hamgr-system"
+NAMESPACE = DEFAULT_NAMESPACE
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
 _OPTIONS |= {"--cluster": "cluster", "--hamgr-namespace": "hamgr_namespace"}
 _ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release", "replicate", "unreplicate", "use-disk")
 _HELP = """\
 Options of the plugin, allowed anywhere: -n/--namespace (the workload's), --context, --kubeconfig, --cluster (if there
-are several) and --hamgr-namespace (default: that of -n if hamgr runs there, else hamgr-system). For events and fence
+are several) and --hamgr-namespace (default: where hamgr is installed, if you may see that). For events and fence
 history, -n NUMBER is the number of entries.
 """
 
@@ -59,14 +65,14 @@ def main(argv: Sequence[str] | None = None) -> int:
             return complain(f"namespace {asked} does not exist", Exit.NO_OBJECT)
         if rest and not rest[0].startswith("-") and rest[0] not in ("simulate", "sandbox"):
             rest.insert(1, f"--namespace={asked}")
-    has_etcd = os.environ.get(ENV_CONFIG) or os.environ.get(ENV_ENDPOINTS) or DEFAULT_CONFIG.exists()
-    if has_etcd and not given:
+    if has_settings() and not given:
         return _run(rest, None)
-    namespace = given.get("hamgr_namespace", NAMESPACE)
+    named = given.get("hamgr_namespace") or os.environ.get("HAMGR_NAMESPACE", "")
     cluster = given.get("cluster") or os.environ.get(ENV_CLUSTER, "")
+    find_home = cache(partial(_find_home, config, named, cluster))
 
     @cache
-    def open_tunnel() -> Tunnel | None:
+    def open_tunnel(namespace: str) -> Tunnel | None:
         pods = find_relay_pods(config, namespace)
         try:
             return stack.enter_context(closing(Tunnel(config, namespace, pods, cluster))) if pods else None
@@ -74,28 +80,33 @@ def main(argv: Sequence[str] | None = None) -> int:
             complain(f"{error}. Using the last published state", error.code)
             return None
 
-    @cache
-    def find_light_cluster() -> str:
-        return _find_light_cluster(config, namespace, cluster)
-
     def open_store() -> Store:
-        if light := find_light_cluster():
+        namespace, light = find_home()
+        if light:
             return open_light_store(Target(kubernetes=config), namespace, light)
-        tunnel = open_tunnel()
+        tunnel = open_tunnel(namespace)
         return Store(tunnel.store_config) if tunnel else read_published(config, namespace, cluster)
 
+    locate = None if named else lambda: find_home()[0]
     with ExitStack() as stack:
-        return _run(rest, Target(cluster=cluster, open=open_store, kubernetes=config, namespace=namespace))
+        return _run(
+            rest,
+            Target(cluster=cluster, open=open_store, kubernetes=config, namespace=named or NAMESPACE, locate=locate),
+        )
 
 
-def _find_light_cluster(config: KubeConfig, namespace: str, cluster: str) -> str:
-    """Return the cluster's name if it uses the light profile and the user may read hamgr's Secrets."""
+def _find_home(config: KubeConfig, named: str, cluster: str) -> tuple[str, str]:
+    """Return hamgr's namespace, and the cluster's name if it is light and the user may read hamgr's Secrets."""
+    namespace = named or NAMESPACE
     with suppress(KubeError), closing(Kube(config)) as kube:
+        with suppress(Forbidden):
+            if not named and (install := find_install(kube)):
+                namespace = install.namespace
         secret = fetch_secret(kube, namespace)
         names = [cluster] if cluster else list_clusters(secret)
         if len(names) == 1 and read_choice(secret, names[0]).profile == LIGHT:
-            return names[0]
-    return ""
+            return namespace, names[0]
+    return namespace, ""
 
 
 def _has_hamgr(config: KubeConfig, namespace: str) -> bool:

@@ -18,6 +18,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Run one command; returns its exit code (docs/reference-cli.md)."""
     arguments = list(sys.argv[1:] if argv is None else argv)
     simulated = _arguments_of_simulate(arguments)
+    if (simulated is None or "--live" in simulated) and _acts_as_plugin(arguments):
+        from hamgr.cli import kubectl
+
+        return kubectl.main(arguments)
     if simulated is not None:
         gc.disable()  # a process that gives one answer and ends needs it as little for its imports as for the answer
         from hamgr.cli import simulate
@@ -38,6 +42,19 @@ def main(argv: Sequence[str] | None = None) -> int:
     finally:
         gc.freeze()
         gc.enable()
+
+
+def _acts_as_plugin(arguments: list[str]) -> bool:
+    """With a kubeconfig and no settings, `hamgr` is `kubectl hamgr`, so that a printed command works in any install."""
+    from hamgr.cli.connection import has_kubeconfig, has_settings
+
+    options = {word.partition("=")[0] for word in arguments}
+    if arguments[:1] in ([], ["sandbox"], ["--version"]) or "--config" in options:
+        return False
+    try:
+        return not has_settings() and ("--kubeconfig" in options or has_kubeconfig())
+    except (OSError, RuntimeError):  # a directory that is closed to this user, or no home directory
+        return False
 
 
 def _arguments_of_simulate(arguments: list[str]) -> list[str] | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -16,6 +16,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdict, Verdicts
+from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, open_store, target
 from hamgr.cli.doctor import BY_CALLER, DIAGNOSIS_S, render_diagnosis
@@ -163,38 +164,49 @@ def protect(
     This checks the workload, sets the label hamgr.io/protect=true, and says whether it can fail over. Nothing restarts,
     and Kubernetes keeps running the pods.
     """
-    with open_as_user(target(ctx)) as kube:
+    where = target(ctx) or Target()
+    with open_as_user(where) as kube, ExitStack() as stack:
         kind, obj, name = _read_object(kube, workload, namespace)
-        with closing(open_store(target(ctx))) as store:
-            diagnosis = ask_through(store, CheckProtection(name, allow_replicas), DIAGNOSIS_S)
-            if own := rehearse_as_caller(target(ctx), diagnosis.findings):
+        order = CheckProtection(name, allow_replicas)
+        try:
+            store = stack.enter_context(
+                closing(open_running_store(where, open_store) if dry_run else open_store(where))
+            )
+        except Absence as absence:
+            if absence.is_installed is not False:
+                raise
+            click.echo(f"{absence}. These checks assume the Helm values that `hamgr doctor` suggests.\n", err=True)
+            diagnosis = open_preview(kube, where).diagnose_workload(order)
+        else:
+            diagnosis = ask_through(store, order, DIAGNOSIS_S)
+            if own := rehearse_as_caller(where, diagnosis.findings):
                 diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(own))))
-            click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
-            if not diagnosis.passed:
-                for script in explain_conversions(kube, kind, obj, diagnosis.findings):
-                    click.echo(f"{script}\n", err=True)
-                raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
-            may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
-            annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
-            annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})
-            metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
-            sets_strategy = may_recreate and recreate
-            if not dry_run:
-                also = " and the strategy Recreate" if sets_strategy else ""
-                confirm(f"Set the label {LABEL_PROTECT}=true{also} on {name}? Nothing restarts.", yes)
-                if may_recreate and not (recreate or yes):
-                    sets_strategy = click.confirm(_OFFER_RECREATE, default=True, err=True)
-            if sets_strategy and not dry_run:  # a rollout may have begun while the questions waited
-                _may_set_recreate(kind, _read_object(kube, name, "")[1], name, is_asked=True)
-            body = {"metadata": metadata} | ({"spec": RECREATE} if sets_strategy else {})
-            patch = Patch(kind, name_of(obj), namespace_of(obj), body)
-            if dry_run:
-                return _report(output, render_patches([patch]), workload=name, patch=patch.body)
-            patch.apply(kube)
-            if not _await_status(store, partial(_is_listed, name)):
-                text = f"{name} has the label, but hamgr's leader has not confirmed it: see `hamgr status`"
-                raise CommandError(text, Exit.TIMEOUT)
-            verdict = _judge(store, name, own)
+        click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
+        if not diagnosis.passed:
+            for script in explain_conversions(kube, kind, obj, diagnosis.findings):
+                click.echo(f"{script}\n", err=True)
+            raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
+        may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
+        annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
+        annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})
+        metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
+        sets_strategy = may_recreate and recreate
+        if not dry_run:
+            also = " and the strategy Recreate" if sets_strategy else ""
+            confirm(f"Set the label {LABEL_PROTECT}=true{also} on {name}? Nothing restarts.", yes)
+            if may_recreate and not (recreate or yes):
+                sets_strategy = click.confirm(_OFFER_RECREATE, default=True, err=True)
+        if sets_strategy and not dry_run:  # a rollout may have begun while the questions waited
+            _may_set_recreate(kind, _read_object(kube, name, "")[1], name, is_asked=True)
+        body = {"metadata": metadata} | ({"spec": RECREATE} if sets_strategy else {})
+        patch = Patch(kind, name_of(obj), namespace_of(obj), body)
+        if dry_run:
+            return _report(output, render_patches([patch]), workload=name, patch=patch.body)
+        patch.apply(kube)
+        if not _await_status(store, partial(_is_listed, name)):
+            text = f"{name} has the label, but hamgr's leader has not confirmed it: see `hamgr status`"
+            raise CommandError(text, Exit.TIMEOUT)
+        verdict = _judge(store, name, own)
     lines = [f"{name} is protected. To undo: hamgr unprotect {name}", *explain_verdict(verdict)]
     also = " and the strategy Recreate" if sets_strategy else ""
     lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true"{also} there too.')

@@ -35,7 +35,12 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
     except Unauthorized as error:
         raise CommandError(error.message, Exit.NO_PERMISSION) from None
     except Forbidden as error:
-        text = f"{error.message}. You need permission to get and list configmaps in {namespace}"
+        text = (
+            f"{error.message}. To read the status, you need permission to get and list configmaps in {namespace}. "
+            "Commands such as `protect` need the Role hamgr-operator there (with the profile etcd, the right to exec "
+            "into hamgrd's pods), which controls all of hamgr. Without it, you can set the label "
+            "hamgr.io/protect=true on your workload yourself"
+        )
         raise CommandError(text, Exit.NO_PERMISSION) from None
     except KubeError as error:
         raise CommandError(error.message, Exit.UNAVAILABLE if isinstance(error, Unavailable) else Exit.ERROR) from None

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
-from hamgr.api.status import Finding
-from hamgr.doctor.etcd import locate_member
+from hamgr.api.status import Finding, some_of
+from hamgr.doctor.etcd import find_member_node, locate_member
 from hamgr.doctor.facts import Facts
-from hamgr.kube.attachers import NAMESPACE, is_attacher, is_replaceable
-from hamgr.kube.objects import NODE, POD, listed_in
-from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.attachers import NAMESPACE, find_lone_attachers, is_replaceable, name_attacher
+from hamgr.kube.objects import NODE, POD
+from hamgr.kube.pods import node_of
 
 _ATTACHER_REMEDY = (
     "Run two replicas on different nodes, or let hamgr replace it: that needs its --leader-election, and the chart's "
@@ -52,40 +51,57 @@ class Quorum:
 
 def _check_quorum(facts: Facts) -> Iterator[Finding]:
     quorum = Quorum(facts)
+    endpoints = facts.etcd.endpoints if facts.etcd and quorum.size and facts.judge.down else ()
+    cause = _find_lost(facts, (find_member_node(each, facts.cache) for each in endpoints))
+    remedy = f"Bring back {cause}" if cause else "Run three healthy members on three nodes, or use profile=light"
     for subject in facts.subjects:
         if subject.node and quorum.dies_with([subject.node]):
             left = quorum.count_survivors([subject.node])
             text = (
                 f"{subject.id} cannot fail over: without {subject.node}, etcd would have {left} of {quorum.size} "
-                "members and lose its quorum. Run three healthy members on three nodes, or use profile=light"
+                f"members and lose its quorum. {remedy}"
             )
-            yield Finding("etcd-dies-with-node", text, resource=subject.id, node=subject.node)
+            yield Finding("etcd-dies-with-node", text, resource=subject.id, node=subject.node, cause=cause)
+
+
+def advise_second_daemon(down: Collection[str]) -> str:
+    return f"Bring back {some_of(sorted(down))}" if down else "Start hamgrd on a second node"
 
 
 def _check_daemons(facts: Facts) -> Iterator[Finding]:
-    for subject in facts.subjects if len(facts.members) == 1 else ():
-        if subject.node in facts.members:
-            text = f"{subject.id} cannot fail over: only its own node {subject.node} runs hamgrd. Run a second one"
-            yield Finding("single-hamgrd", text, resource=subject.id, node=subject.node)
+    if len(facts.members) != 1:
+        return
+    down = set(facts.judge.down).difference(facts.members)
+    cause = min(down or set(facts.judge.nodes).difference(facts.members), default="")
+    for subject in (each for each in facts.subjects if each.node in facts.members):
+        text = (
+            f"{subject.id} cannot fail over: only its own node {subject.node} runs hamgrd. {advise_second_daemon(down)}"
+        )
+        yield Finding("single-hamgrd", text, resource=subject.id, node=subject.node, cause=cause)
+
+
+def _find_lost(facts: Facts, nodes: Iterable[str]) -> str:
+    return min(set(nodes).intersection(facts.judge.down), default="")
 
 
 def check_attachers(facts: Facts) -> Iterator[Finding]:
     """An attacher that hamgr would replace does not count."""
-    nodes: dict[str, set[str]] = defaultdict(set)
-    for pod in (each for each in facts.cache.list(POD, NAMESPACE) if is_attacher(each) and is_ready(each)):
-        if node_of(pod) not in facts.judge.down and not (is_replaceable(pod) and facts.survey.may_replace_attacher):
-            owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
-            nodes[f"{NAMESPACE}/{owner['name']}"].add(node_of(pod))
-    for name, (node, *others) in sorted(nodes.items()):
-        if others or all(configured.name != node for configured in facts.cib.nodes):
+    serving = (pod for pod in facts.cache.list(POD, NAMESPACE) if node_of(pod) not in facts.judge.down)
+    for name, pod in find_lone_attachers(serving).items():
+        if is_replaceable(pod) and facts.survey.may_replace_attacher:
             continue
+        node = node_of(pod)
         exposed = [each for each in facts.subjects if each.node == node and each.volumes and each.needs_detach]
+        if not exposed and all(configured.name != node for configured in facts.cib.nodes):
+            continue
+        replicas = (each for each in facts.cache.list(POD, NAMESPACE) if name_attacher(each) == name)
+        cause = _find_lost(facts, map(node_of, replicas))
         for subject in exposed:
             text = (
                 f"{subject.id} would stay down for about 6 minutes, because CSI attacher {name} runs only on its node "
                 f"{node}. {_ATTACHER_REMEDY}"
             )
-            yield Finding("attacher-dies-with-node", text, resource=subject.id, node=node)
+            yield Finding("attacher-dies-with-node", text, resource=subject.id, node=node, cause=cause)
         text = (
             f"CSI attacher {name} runs only on {node}. If that node dies, its databases stay down until Kubernetes "
             f"replaces the attacher, about 6 minutes later. {_ATTACHER_REMEDY}"

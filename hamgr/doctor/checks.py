@@ -6,15 +6,19 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Generic, NamedTuple, TypeVar
 
-from hamgr.api.status import Finding, some_of
+from hamgr.api.codes import YES, look_up
+from hamgr.api.requests import CheckResult, Diagnosis
+from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
 from hamgr.cluster.footprint import holds_disk
 from hamgr.cluster.pod_specs import claims_used
 from hamgr.cluster.profile_choice import ETCD, LIGHT
 from hamgr.cluster.tree import primitives
-from hamgr.doctor import casualties, fencing, light, protected, services, zones
+from hamgr.doctor import casualties, fencing, light, needs, protected, services, zones
+from hamgr.doctor.disks import check_protected_disks
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
+from hamgr.kube.install import advise_namespaces, advise_upgrade
 from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
@@ -27,13 +31,9 @@ _OUTSIDE = "it fits, but needs a hamgrd or an entry under `nodes` in the cluster
 
 def check_rights(facts: Facts) -> Iterator[Finding]:
     if missing := facts.survey.missing_rights:
-        has_role = all(each.resource == "pods/binding" for each in missing)
-        text = (
-            f"resources cannot fail over, because hamgrd may not {some_of(list(map(str, missing)))}. "
-            + ("" if has_role else "Add the namespace to the chart's value `namespaces`. ")
-            + "If the chart's value `protectOnly` is set, run `helm upgrade hamgr CHART -n hamgr-system --reuse-values "
-            "--set protectOnly=false`. Without the chart, apply config/rbac.yaml of this version"
-        )
+        unlisted = sorted({each.namespace for each in missing if each.resource == "pods"})
+        remedy = advise_namespaces(unlisted, "protectOnly=false") if unlisted else advise_upgrade("protectOnly=false")
+        text = f"resources cannot fail over, because hamgrd may not {some_of(list(map(str, missing)))}. {remedy}"
         yield Finding("rights-missing", text)
 
 
@@ -70,10 +70,8 @@ def check_kubelet_ports(facts: Facts) -> Iterator[Finding]:
 
 def check_members(facts: DaemonFacts) -> Iterator[Finding]:
     if len(facts.members) <= 1:
-        text = (
-            "only one node runs hamgrd, so no leader is left if that node dies. Bring back the nodes that are down, "
-            "or run hamgrd on more nodes"
-        )
+        remedy = casualties.advise_second_daemon(facts.down)
+        text = f"only one node runs hamgrd, so no leader is left if that node dies. {remedy}"
         yield Finding("single-hamgrd", text, node=min(facts.members, default=""))
 
 
@@ -126,47 +124,86 @@ F_contra = TypeVar("F_contra", bound=DaemonFacts, contravariant=True)
 
 class Check(NamedTuple, Generic[F_contra]):
     """in_status: False where the status reports the same from running pods, or the setup may be deliberate.
-    profile: the only one in which it runs, if any."""
+    profile: the only one in which it runs, if any. needs: returns why there is nothing to check, or an empty string."""
 
     name: str
     run: Callable[[F_contra], Iterable[Finding]]
     in_status: bool = True
     profile: str = ""
+    needs: Callable[[F_contra], str] = needs.nothing
 
     def applies(self, facts: DaemonFacts) -> bool:
         return self.profile in ("", LIGHT if facts.is_light else ETCD)
 
+    def report(self, facts: F_contra) -> CheckResult:
+        found = tuple(dict.fromkeys(self.run(facts)))
+        return CheckResult(self.name, found, "" if found else self.needs(facts))
 
-DAEMON_CHECKS = (
+
+DAEMON_CHECKS: tuple[Check[DaemonFacts], ...] = (
     Check("etcd", check_etcd, in_status=False, profile=ETCD),
     Check("daemons", check_members, in_status=False),
-    Check("heartbeats", check_heartbeats),
+    Check("heartbeats", check_heartbeats, needs=needs.peers),
 )
+SURROUNDINGS: tuple[Check[Facts], ...] = (
+    Check("CSI attacher", casualties.check_attachers, needs=needs.attacher),
+    Check("power fence, if a known cloud disk needs one", fencing.check_power_fence, needs=needs.cloud_disk),
+)
+"""The checks of the cluster that need no running hamgrd."""
+SURVIVORS = Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons, needs=needs.pod)
 CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
-    Check("rights", check_rights),
+    Check("rights", check_rights, needs=needs.workload),
     *DAEMON_CHECKS,
     Check("kubelets' ports", check_kubelet_ports),
-    Check("CSI attacher", casualties.check_attachers),
-    Check("power fence, if a known cloud disk needs one", fencing.check_power_fence),
-    Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons),
-    Check("zones", zones.check_zones),
-    Check("detection time", light.check_detection, in_status=False),
-    Check("network between the nodes", light.check_partition, profile=LIGHT),
+    *SURROUNDINGS,
+    SURVIVORS,
+    Check("zones", zones.check_zones, needs=needs.zones),
+    Check("detection time", light.check_detection, in_status=False, needs=needs.pod),
+    Check("network between the nodes", light.check_partition, profile=LIGHT, needs=needs.peers),
 )
+FAILOVER_CHECKS: tuple[Check[Facts], ...] = (
+    Check("fencing of protected workloads", fencing.check_protected_fences, needs=needs.protected_disk),
+    Check("room for replacements", check_replacements, needs=needs.protected_disk),
+    Check("disks", check_protected_disks, needs=needs.protected_disk),
+)
+"""The checks of a protected workload that can change its verdict."""
 PROTECTED_CHECKS: tuple[Check[Facts], ...] = (
-    Check("fencing of protected workloads", fencing.check_protected_fences),
-    Check("room for replacements", check_replacements),
+    *FAILOVER_CHECKS,
     Check("workload settings", protected.check_settings, in_status=False),
     Check("size", protected.check_size),
 )
 RESOURCE_CHECKS: tuple[Check[Facts], ...] = (
-    Check("volume types", check_volumes),
-    Check("CSI drivers", fencing.check_drivers, in_status=False),
-    Check("nodes and zones", check_nodes),
-    Check(MANAGERS_CHECK, check_managers, in_status=False),
-    Check("disruption budgets", check_budgets, in_status=False),
-    Check("Service selectors", services.check_selectors),
-    Check("load balancers", services.check_load_balancers),
-    Check("sets without the API server", light.check_sets, in_status=False, profile=LIGHT),
+    Check("volume types", check_volumes, needs=needs.resource_disk),
+    Check("CSI drivers", fencing.check_drivers, in_status=False, needs=needs.resource_disk),
+    Check("nodes and zones", check_nodes, needs=needs.resource),
+    Check(MANAGERS_CHECK, check_managers, in_status=False, needs=needs.resource),
+    Check("disruption budgets", check_budgets, in_status=False, needs=needs.resource),
+    Check("Service selectors", services.check_selectors, needs=needs.resource),
+    Check("load balancers", services.check_load_balancers, needs=needs.resource),
+    Check("sets without the API server", light.check_sets, in_status=False, profile=LIGHT, needs=needs.clone),
 )
 CHECKS = (*CLUSTER_CHECKS, *PROTECTED_CHECKS, *RESOURCE_CHECKS)
+ADMISSION = "admission, quota and Secrets"
+"""The name under which the dry runs are reported."""
+
+
+def run_checks(facts: Facts, checks: Iterable[Check[Facts]]) -> list[CheckResult]:
+    return [check.report(facts) for check in checks if check.applies(facts)]
+
+
+def is_refusal(finding: Finding) -> bool:
+    return look_up(finding.code).refuses
+
+
+def fails_doctor(finding: Finding) -> bool:
+    code = look_up(finding.code)
+    return code.refuses or code.ends_protection or code.answer != YES
+
+
+def grade_results(results: Iterable[CheckResult], is_critical: Callable[[Finding], bool]) -> Diagnosis:
+    def grade(finding: Finding) -> Finding:
+        return replace(finding, severity=CRITICAL) if is_critical(finding) else finding
+
+    return Diagnosis(
+        tuple(replace(each, findings=tuple(shorten(map(grade, each.findings), MOST_OF_A_KIND))) for each in results)
+    )

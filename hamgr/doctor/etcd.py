@@ -33,6 +33,13 @@ def locate_member(endpoint: str, cache: Cache) -> str | None:
     return ""
 
 
+def find_member_node(endpoint: str, cache: Cache) -> str:
+    """As `locate_member`, also for a pod that is not ready."""
+    found = CHART_ENDPOINT.fullmatch(endpoint)
+    pod = cache.get(POD, found[1], found[3]) if found else None
+    return node_of(pod) if pod else locate_member(endpoint, cache) or ""
+
+
 def check_etcd_members(config: StoreConfig) -> Iterator[Finding]:
     down = find_members_down(config)
     yield from (report_member_down(config, endpoint, down) for endpoint in down)

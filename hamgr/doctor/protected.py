@@ -3,19 +3,30 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from hamgr.api.status import Finding
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.services import check_load_balancer
-from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, SERVICE, controller_of, labels_of, name_of, namespace_of, uid_of
-from hamgr.kube.pods import has_ended
-from hamgr.kube.volumes import explain_multi_attach, written_claims
-from hamgr.kube.workloads import find_parent
+from hamgr.kube.cache import Cache
+from hamgr.kube.objects import (
+    LABEL_CLUSTER,
+    POD,
+    PVC,
+    SERVICE,
+    STATEFUL_SET,
+    Obj,
+    labels_of,
+    listed_in,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer
+from hamgr.kube.workloads import is_adopted
 from hamgr.protection.advice import advise
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.workloads import LABEL_PROTECT, WORDS, format_id
+from hamgr.protection.workloads import LABEL_PROTECT, Workload, format_id, group_pods
 
 MOST_WORKLOADS, MOST_NODES = 1000, 500
 
@@ -54,23 +65,56 @@ def check_labels(catalog: Catalog) -> Iterator[Finding]:
             yield Finding("label-invalid", text, resource=name)
 
 
-def find_unprotected(catalog: Catalog, own_namespace: str) -> Iterator[Finding]:
-    """Yield a finding for each other workload whose disk a dead node would keep."""
-    cache, workloads = catalog.cache, catalog.list_workloads()
+def find_unprotected(catalog: Catalog, own_namespace: str, refused: Collection[str] = ()) -> Iterator[Finding]:
+    """Yield a finding for each other workload whose disk a dead node would keep. refused: by `hamgr protect`."""
     if catalog.is_forbidden:
         text = f"the label {LABEL_PROTECT} works only on claims, because hamgrd may not watch workloads"
         yield Finding("labels-unseen", f"{text}. Upgrade the chart, or apply config/rbac.yaml of this version")
-    covered, found = {uid_of(pod) for each in workloads for pod in each.pods}, set()
-    for pod in cache.list(POD):
-        is_ours = LABEL_CLUSTER in labels_of(pod) or (
-            namespace_of(pod) == own_namespace and labels_of(pod).get("app.kubernetes.io/name") == "hamgr"
-        )
-        if is_ours or uid_of(pod) in covered or has_ended(pod) or controller_of(pod).get("kind") in (None, "Job"):
+    for workload in (each for each in list_unprotected(catalog, own_namespace) if each.list_server_pods()):
+        remedy = f"Run `hamgr protect {workload.id.partition('/')[2]} -n {workload.namespace}`"
+        remedy = "hamgr cannot protect it yet" if workload.id in refused else remedy
+        yield Finding("unprotected", f"{workload.id} stays down if its node dies. {remedy}", resource=workload.id)
+
+
+def list_unprotected(catalog: Catalog, own_namespace: str) -> list[Workload]:
+    """Return the users of disks that no label covers, either on themselves or on their claims."""
+    protected = catalog.list_workloads()
+    names, covered = {each.id for each in protected}, {uid_of(pod) for each in protected for pod in each.pods}
+    return [
+        each
+        for each in list_disk_users(catalog, own_namespace)
+        if each.id not in names and not (each.pods and covered.issuperset(map(uid_of, each.pods)))
+    ]
+
+
+def list_disk_users(catalog: Catalog, own_namespace: str) -> list[Workload]:
+    """Return each workload that has a ReadWriteOnce or ReadWriteOncePod claim, except those that hamgr runs.
+
+    A pod that belongs to no Deployment or StatefulSet is represented by its claim, as in `hamgr protect pvc/NAME`.
+    """
+
+    def is_ours(obj: Obj) -> bool:
+        is_of_chart = namespace_of(obj) == own_namespace and labels_of(obj).get("app.kubernetes.io/name") == "hamgr"
+        return is_of_chart or LABEL_CLUSTER in labels_of(obj) or is_adopted(obj)
+
+    cache, found, taken = catalog.cache, [], set[tuple[str, str]]()
+    pods = group_pods(cache.list(POD))
+    for kind, obj in (*catalog.list_claim_users(), *((PVC, claim) for claim in cache.list(PVC))):
+        namespace, name = namespace_of(obj), name_of(obj)
+        workload = Workload(kind, obj, tuple(pods[kind, namespace, name]))
+        if kind is PVC and ((namespace, name) in taken or not workload.pods):
             continue
-        for claim in written_claims(pod):
-            if (pv := cache.find_pv(namespace_of(pod), claim)) and csi_source(pv) and not explain_multi_attach(pv):
-                kind, name = find_parent(pod) or (PVC, claim)
-                found.add((namespace_of(pod), f"{WORDS[kind]}/{name}"))
-    for namespace, name in sorted(found):
-        text = f"{namespace}/{name} stays down if its node dies. Run `hamgr protect {name} -n {namespace}`"
-        yield Finding("unprotected", text, resource=f"{namespace}/{name}")
+        if kind is STATEFUL_SET and not workload.replicas:  # its first pod's claims are what would have to move
+            workload = Workload(kind, obj | {"spec": obj["spec"] | {"replicas": 1}}, workload.pods)
+        if _has_exclusive_claim(cache, workload):
+            taken.update((namespace, claim) for claim in workload.list_disks(cache))
+            found += [] if any(map(is_ours, (obj, *workload.pods))) else [workload]
+    return sorted(found, key=lambda each: each.id)
+
+
+def _has_exclusive_claim(cache: Cache, workload: Workload) -> bool:
+    """A claim that is missing or unreadable may be one."""
+    names = [name_of(workload.obj)] if workload.kind is PVC else claims_of(workload.template)
+    named = (cache.get(PVC, name, workload.namespace) for name in names)
+    claims = (*named, *listed_in(workload.obj["spec"], "volumeClaimTemplates"))
+    return any(claim is None or is_for_one_writer(access_modes(claim)) for claim in claims)

@@ -18,6 +18,7 @@ from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import Barred, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
+from hamgr.kube.install import advise_namespaces
 from hamgr.kube.nodes import FENCED
 from hamgr.kube.objects import (
     NAMESPACE,
@@ -103,7 +104,7 @@ class Rehearsal:
         if (node := self._cache.get(NODE, subject.node)) is None:
             return
         if subject.workload is not None:
-            yield f"set the taint {FENCED} on {subject.node}", partial(set_fence_taint, kube, node, present=True)
+            yield f"set the taint {FENCED} on {subject.node}", partial(self._rehearse_taint, node)
         path = POD.path(name_of(pod), subject.namespace)
         yield f"delete pod {name_of(pod)}", partial(kube.delete, path, uid=uid_of(pod), grace=0)
         volumes = [volume_of(pv) for pv in subject.volumes.values() if csi_source(pv)]
@@ -117,6 +118,15 @@ class Rehearsal:
                 kube.patch_merge, f"{NODE.path(subject.node)}/status", {"status": {"volumesInUse": others}}
             )
             yield f"change volumesInUse of {subject.node}", release
+
+    def _rehearse_taint(self, node: Obj) -> None:
+        """The kubelet may have reported since the cache was filled."""
+        try:
+            set_fence_taint(self._kube, node, present=True)
+        except Conflict as error:
+            if is_by_admission(error):
+                raise
+            set_fence_taint(self._kube, self._kube.get(NODE.path(name_of(node))), present=True)
 
     def _check_webhooks(self, subject: Subject) -> Iterator[Finding]:
         name, node = subject.id, subject.node
@@ -151,7 +161,8 @@ class Rehearsal:
         secret: Obj = {"metadata": {}}
         if any(each.spec.get("objectSelector") for each in dying):
             path = SECRET.path(name_secret(store.cluster), store.namespace)
-            secret = self._kube.send_once("GET", path, None, self._kube.config.read_timeout_s)
+            with suppress(NotFound):  # before the install
+                secret = self._kube.send_once("GET", path, None, self._kube.config.read_timeout_s)
         writes = [(operation, "leases", {LABEL_STORE: store.cluster}) for operation in ("CREATE", "UPDATE", "DELETE")]
         writes.append(("UPDATE", "secrets", dict(labels_of(secret))))
         concerned = [
@@ -195,9 +206,5 @@ class Rehearsal:
 
 
 def _report_rights(name: str, namespace: str, what: str) -> Finding:
-    text = (
-        f"{name} cannot fail over: hamgrd may not {what}. Add {namespace} to the chart's value `namespaces`, or run "
-        "`helm upgrade hamgr CHART -n hamgr-system --reuse-values --set protectAllNamespaces=true`. Without the chart, "
-        "apply config/rbac.yaml of this version"
-    )
+    text = f"{name} cannot fail over: hamgrd may not {what}. {advise_namespaces([namespace])}"
     return Finding("rights-missing", text, resource=name)

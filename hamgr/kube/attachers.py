@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
+from collections.abc import Iterable
 
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, Obj, listed_in, namespace_of
+from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.rights import Right
 
 NAMESPACE = "kube-system"
@@ -21,6 +24,20 @@ def list_attachers(kube: Kube, node: str = "") -> list[Obj]:
 
 def is_attacher(pod: Obj) -> bool:
     return namespace_of(pod) == NAMESPACE and bool(_list_containers(pod))
+
+
+def name_attacher(pod: Obj) -> str:
+    """Return the name that the replicas of an attacher share."""
+    owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
+    return f"{NAMESPACE}/{owner['name']}"
+
+
+def find_lone_attachers(pods: Iterable[Obj]) -> dict[str, Obj]:
+    """Return a pod of each attacher that is ready on only one node, by `name_attacher`."""
+    found = defaultdict(list)
+    for pod in (each for each in pods if is_attacher(each) and is_ready(each)):
+        found[name_attacher(pod)].append(pod)
+    return {name: own[0] for name, own in sorted(found.items()) if len(set(map(node_of, own))) == 1}
 
 
 def is_replaceable(pod: Obj) -> bool:

@@ -132,6 +132,10 @@ class Cache:
         for thread in self._threads:
             thread.start()
 
+    def load(self, kind: Kind, namespace: str = "") -> None:
+        """List a kind once, for a command that does not `start` the watches. Raises KubeError."""
+        self._reflectors[kind].load(kind.collection(namespace))
+
     def stop(self) -> None:
         """End all threads; what was cached stays readable."""
         self._stopping.set()
@@ -383,7 +387,7 @@ class _Reflector:
         while not self._cache.stopping.is_set():
             try:
                 if not self._revision or self._clock() - self._listed_at > self._relist_s:
-                    self._list()
+                    self.load(self._path)
                 self._watch()
                 failures = 0
             except Gone:
@@ -467,11 +471,11 @@ class _Reflector:
             return is_known or self._cache.keeps(obj)
         return is_known or _is_marked(obj) or bool(claims_of(obj)) or is_attacher(obj)
 
-    def _list(self) -> None:
+    def load(self, path: str) -> None:
         asked_at = self._clock()
         listed: list[Obj] = []
         counted: set[tuple[str, str]] = set()
-        for page in self._kube.pages(self._path, label_selector=self._cache.label_selector):
+        for page in self._kube.pages(path, label_selector=self._cache.label_selector):
             listed += map(_trimmed, filter(self._keeps, page.items))
             counted.update(map(self._cache.census.note_pod, page.items) if self.kind is POD else ())
         if self.kind is POD:

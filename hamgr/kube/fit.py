@@ -9,13 +9,17 @@ from dataclasses import dataclass, replace
 
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.nodes import FENCED, drivers_of, has_taint, ready
+from hamgr.kube.nodes import FENCED, OUT_OF_SERVICE, drivers_of, has_taint, ready
 from hamgr.kube.objects import Obj, listed_in
 from hamgr.kube.occupancy import Fit, Occupancy, is_lack_of_room
 from hamgr.kube.occupants import Occupant, read_node_rules
 from hamgr.kube.taints import explain_evicting, explain_taints
 
 MOST_DESTINATIONS = 12  # the forecast looks no further
+_NOT_READY, _FENCED = "not Ready", "fenced"
+_WHILE_DOWN = [
+    {"key": key, "operator": "Exists"} for key in (OUT_OF_SERVICE, "node.cloudprovider.kubernetes.io/shutdown")
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +28,7 @@ class Destinations:
 
     fitting: tuple[str, ...]
     refusals: Mapping[str, str]
+    awaited: str = ""  # if none fits: a node that is down or fenced, and otherwise matches the pod and its disks
 
     @property
     def lacks_only_room(self) -> bool:
@@ -68,7 +73,9 @@ class Forecast:
             if len(fitting) == MOST_DESTINATIONS:
                 return self._reserve(occupant, arrivals, Destinations(tuple(fitting), refusals))
         refusals |= {name: mismatches[name] for name in others if mismatches[name]}
-        return self._reserve(occupant, arrivals, Destinations(tuple(fitting), refusals))
+        lost = () if fitting else (name for name, why in refusals.items() if why in (_NOT_READY, _FENCED))
+        awaited = next((name for name in lost if _matches_once_back(pod, volumes, self._nodes[name])), "")
+        return self._reserve(occupant, arrivals, Destinations(tuple(fitting), refusals, awaited))
 
     def _reserve(self, pod: Occupant, arrivals: list[Occupant], found: Destinations) -> Destinations:
         has_parked_pod = pod.owner and any(each.is_parked for each in self._occupancy.owned[pod.owner])
@@ -94,8 +101,8 @@ class Forecast:
         nameless = [{"metadata": {"name": ""}, "spec": pv["spec"]} for pv in zoned]  # other pods share the answer
 
         def find_reasons(name: str, node: Obj) -> Iterator[str]:
-            yield "not Ready" if name in self._down or not ready(node) else ""
-            yield "fenced" if has_taint(node, FENCED) else ""
+            yield _NOT_READY if name in self._down or not ready(node) else ""
+            yield _FENCED if has_taint(node, FENCED) else ""
             yield why_not_for_pod(rules, node)
             yield from (why_not_for_volume(pv, node) for pv in nameless)
             yield (explain_taints if taints else explain_evicting)(node, listed_in(rules, "tolerations"))
@@ -105,3 +112,9 @@ class Forecast:
             nodes = self._nodes.items()
             self._mismatches[key] = {name: next(filter(None, find_reasons(name, node)), "") for name, node in nodes}
         return self._mismatches[key]
+
+
+def _matches_once_back(pod: Obj, volumes: Sequence[Obj], node: Obj) -> bool:
+    rules = read_node_rules(pod)
+    is_barred = why_not_for_pod(rules, node) or explain_taints(node, [*listed_in(rules, "tolerations"), *_WHILE_DOWN])
+    return not (is_barred or any(why_not_for_volume(pv, node) for pv in volumes))

@@ -27,7 +27,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import WORKLOAD_KINDS
-from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, list_parents, list_placements
+from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, group_pods, list_placements
 
 _PROBE_S = 3600.0  # the main cache already tells whether the API server answers
 _FEW = 50
@@ -134,10 +134,7 @@ class Catalog:
     def _join(self, objects: list[tuple[Kind, Obj]]) -> _Index:
         """A workload whose objects are unchanged is reused, with its disks."""
         index, known = _Index(), self._reusable.of((self.cache.changes(PV, PVC),), dict)
-        pods: dict[tuple[Kind, str, str], list[Obj]] = defaultdict(list)
-        for pod in self.cache.list(POD):
-            for kind, name in dict.fromkeys(list_parents(pod)):
-                pods[kind, namespace_of(pod), name].append(pod)
+        pods = group_pods(self.cache.list(POD))
         earlier = dict(known)
         known.clear()
         for kind, obj in objects:

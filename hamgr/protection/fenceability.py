@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial, reduce
 from operator import or_
 
@@ -160,7 +160,7 @@ class Fenceability:
         if not (sick := {node: why for node, why in self._sick_nodes.items() if node != leaves}):
             return self.forecast.place(pod, volumes, leaves)
         found = self.forecast.place(pod, volumes, leaves, self._sound_nodes)
-        return Destinations(found.fitting, {**sick, **found.refusals})
+        return replace(found, refusals={**sick, **found.refusals})
 
     @cached_property
     def _sick_nodes(self) -> dict[str, str]:
@@ -283,6 +283,7 @@ def _check_consent(placement: Placement, pods_of_controllers: Mapping[str, int])
     if has_peers or any(each.kind is STATEFUL_SET and each.replicas > 1 for each in placement.workloads):
         yield (
             "the StatefulSet has several replicas, and a fenced one may still talk to its peers, without a disk, "
-            "beside its replacement. If the application tolerates that, run `hamgr protect` with --allow-replicas, or "
+            "beside its replacement. If the application tolerates that, run "
+            f"`hamgr protect {placement.name} --allow-replicas`, or "
             f'set the annotation {ANNOTATION_REPLICAS}: "true"'
         )

@@ -16,7 +16,11 @@ def report_destinations(name: str, node: str, found: Destinations) -> Iterator[F
         return
     reasons = some_of([f"{other}: {why}" for other, why in found.refusals.items()]) or "there is no other node"
     where = f"no node but {node}" if node else "no node"
-    if found.lacks_only_room:
+    if found.awaited:
+        text = f"{name} can run on {where} ({reasons}). Bring back {found.awaited}"
+        code = "no-room" if found.lacks_only_room else "no-second-node"
+        yield Finding(code, text, resource=name, node=node, cause=found.awaited)
+    elif found.lacks_only_room:
         text = (
             f"{name} has room on {where} ({reasons}), so a failover would wait for a new node. Make room, add a node, "
             "or give the pod a higher priority"

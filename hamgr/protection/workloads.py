@@ -55,6 +55,15 @@ def list_parents(pod: Obj) -> list[tuple[Kind, str]]:
     return [] if has_ended(pod) else [*filter(None, [find_parent(pod)]), *((PVC, claim) for claim in claims_of(pod))]
 
 
+def group_pods(pods: Iterable[Obj]) -> defaultdict[tuple[Kind, str, str], list[Obj]]:
+    """Return the pods by the kind, namespace and name of each of their `list_parents`."""
+    found = defaultdict(list)
+    for pod in pods:
+        for kind, name in dict.fromkeys(list_parents(pod)):
+            found[kind, namespace_of(pod), name].append(pod)
+    return found
+
+
 @dataclass(frozen=True)
 class Workload:
     """One moment of it. It remembers its disks, so make another once a claim or PersistentVolume has changed."""

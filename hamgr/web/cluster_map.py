@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from hamgr.api.codes import NO, UNSURE, WAIT, YES
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 
@@ -38,6 +39,12 @@ class Column:
     name: str
     state: str
     text: str
+
+
+def choose_badge(verdict: str) -> str:
+    """Return the kind of `Cell` for a verdict in words, such as "no (unfenceable)"."""
+    answer = verdict.partition(" (")[0]
+    return "started" if answer == YES else "failed" if answer in (NO, UNSURE, WAIT) else "busy"
 
 
 def columns(doc: StatusDoc) -> tuple[Column, ...]:

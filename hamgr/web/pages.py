@@ -7,13 +7,14 @@ from datetime import datetime
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from hamgr.api.causes import merge_by_cause
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.cli.change import difference
 from hamgr.cli.render.incident import outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
 from hamgr.cli.render.protected import WORKLOAD_TITLES, list_workload_rows
 from hamgr.store.revisions import Revision
-from hamgr.web.cluster_map import columns, rows
+from hamgr.web.cluster_map import choose_badge, columns, rows
 from hamgr.web.drawing import drawn
 from hamgr.web.source import Record
 
@@ -38,7 +39,7 @@ def _time(at: str) -> str:
 _TEMPLATES = Environment(
     loader=PackageLoader("hamgr.web"), autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True
 )
-_TEMPLATES.filters.update(time=_time, outage=outage_in_short)
+_TEMPLATES.filters.update(time=_time, outage=outage_in_short, badge=choose_badge)
 
 
 def cluster(doc: StatusDoc, record: Record) -> str:
@@ -49,6 +50,7 @@ def cluster(doc: StatusDoc, record: Record) -> str:
         "/",
         doc,
         verdict=verdict(doc.found),
+        warnings=merge_by_cause(doc.found),
         nodes=columns(doc),
         rows=rows(doc),
         workload_titles=WORKLOAD_TITLES,

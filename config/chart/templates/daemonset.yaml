@@ -94,6 +94,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: HAMGR_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: HAMGR_RELEASE
+              value: {{ .Release.Name | quote }}
             - name: HAMGR_CONFIG
               value: /etc/hamgr/hamgrd.yaml
           ports:

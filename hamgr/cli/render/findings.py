@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from hamgr.api.codes import look_up
-from hamgr.api.verdict import Verdict
+from hamgr.api.verdict import Verdict, spell_remedy
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -12,6 +11,6 @@ if TYPE_CHECKING:
 
 def explain_verdict(verdict: Verdict) -> Iterator[str]:
     yield f"Can fail over: {verdict}"
-    for remedy in dict.fromkeys(look_up(each.code).remedy for each in verdict.reasons):
-        yield from (f"  * {each.text}" for each in verdict.reasons if look_up(each.code).remedy == remedy)
+    for remedy in dict.fromkeys(map(spell_remedy, verdict.reasons)):
+        yield from (f"  * {each.text}" for each in verdict.reasons if spell_remedy(each) == remedy)
         yield f"    Remedy: {remedy}."

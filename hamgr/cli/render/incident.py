@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from typing import NamedTuple
 
+from hamgr.api.causes import merge_by_cause
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import StatusDoc
 from hamgr.cib.text import escape_controls
@@ -148,12 +149,12 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     """What is left to do about it, by how the cluster is now."""
     resources = {outage.resource for outage in incident.outages}
     about = [
-        finding.text
+        finding
         for finding in doc.found
         if finding.node in incident.nodes or finding.resource in resources or not (finding.node or finding.resource)
     ]
     if about:
-        return about
+        return [finding.text for finding in merge_by_cause(about)]
     if doc.transition is not None and not doc.has_only_workloads:
         return ["hamgr is still starting or moving resources: run `hamgr wait`, then `hamgr status`"]
     if doc.found:

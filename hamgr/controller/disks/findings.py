@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
 from hamgr.cluster.claims import Claim, Sharing, listed
 from hamgr.cluster.pod_specs import Source
-from hamgr.doctor.facts import Facts
+from hamgr.doctor.disks import RETAIN, read_volume
+from hamgr.doctor.disks import attached_twice as attached_twice
+from hamgr.doctor.disks import check_protected_disks as check_protected_disks
+from hamgr.doctor.disks import doubled_disks as doubled_disks
+from hamgr.doctor.disks import reclaim_policies as reclaim_policies
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_REJECTED,
     LABEL_CLUSTER,
     LABEL_RESOURCE,
-    PV,
-    PVC,
-    VOLUME_ATTACHMENT,
     Obj,
     annotations_of,
     instance_of,
@@ -30,38 +30,13 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
 from hamgr.kube.volumes import (
-    UnusableVolume,
-    Volume,
     access_modes,
-    attached_pv,
-    attachment_of,
     before_scaling,
     claims_of,
     explain_multi_attach,
     is_for_one_writer,
-    volume_of,
 )
 from hamgr.kube.workloads import is_adopted
-
-_EACH_NAMED = 3
-RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'`"""
-
-
-def check_protected_disks(facts: Facts) -> Iterator[Finding]:
-    """Yield the findings that the disks of resources get too."""
-    cache = facts.cache
-    disks = {
-        (each.namespace, claim): (cache.get(PVC, claim, each.namespace), pv)
-        for each in facts.protected
-        for claim, pv in each.volumes.items()
-    }
-    if disks:
-        yield from doubled_disks(disks, cache.list(PV))
-        attachments = cache.list(VOLUME_ATTACHMENT)
-        for subject in facts.protected if any(attached_twice(disks, attachments)) else ():
-            own = {(subject.namespace, claim): disks[subject.namespace, claim] for claim in subject.volumes}
-            yield from (replace(each, resource=subject.id) for each in attached_twice(own, attachments))
-        yield from reclaim_policies(disks)
 
 
 def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) -> Iterator[Finding]:
@@ -167,46 +142,15 @@ def doomed_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Itera
             yield Finding("disk-doomed", why)
 
 
-def doubled_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]], pvs: Iterable[Obj]) -> Iterator[Finding]:
-    """One disk under two PersistentVolumes: Kubernetes takes them for two."""
-    names: dict[tuple[str, str], list[str]] = {}
-    for volume in filter(None, map(_volume, pvs)):
-        names.setdefault((volume.driver, volume.handle), []).append(volume.pv)
-    for claim, (_, pv) in claims.items():
-        if pv is None or (own := _volume(pv)) is None:
-            continue
-        for name in names.get((own.driver, own.handle), ()):
-            if name != own.pv:
-                text = (
-                    f"PersistentVolumes {own.pv} (claim {'/'.join(claim)}) and {name} are the same disk (driver "
-                    f"{own.driver}, handle {own.handle}): delete all but one"
-                )
-                yield Finding("disk-doubled", text)
-
-
-def attached_twice(
-    claims: Mapping[Claim, tuple[Obj | None, Obj | None]], attachments: Iterable[Obj]
-) -> Iterator[Finding]:
-    """Disks for one writer that their driver has attached to several nodes: all that keeps a parked pod from running is
-    that it does not."""
-    nodes: dict[str, list[str]] = {}
-    for va in attachments:
-        if (found := attachment_of(va)).attached:
-            nodes.setdefault(attached_pv(va), []).append(found.node)
-    for claim, (pvc, pv) in claims.items():
-        if pv is not None and is_for_one_writer(access_modes(pvc)) and len(there := nodes.get(name_of(pv), [])) > 1:
-            text = (
-                f"the disk of claim {'/'.join(claim)} is attached to {' and '.join(sorted(there))} at once, so that "
-                "two could write to it: on the node where it is not started, delete its pod and then its "
-                "VolumeAttachment. A driver that allows this does not belong in `fencing.drivers`"
-            )
-            yield Finding("disk-attached-twice", text)
-
-
 def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:
     """Disks for one writer whose PersistentVolume allows more."""
     for claim, (pvc, pv) in claims.items():
-        if pv is not None and is_for_one_writer(access_modes(pvc)) and (volume := _volume(pv)) and volume.multi_attach:
+        if (
+            pv is not None
+            and is_for_one_writer(access_modes(pvc))
+            and (volume := read_volume(pv))
+            and volume.multi_attach
+        ):
             text = (
                 f"claim {'/'.join(claim)} is for one writer, but its PersistentVolume {volume.pv} is "
                 f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
@@ -218,25 +162,6 @@ def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) ->
                     "refuse a second node, so no pod is parked. Use a plain disk, or put fencing level node first"
                 )
             yield Finding("disk-multi-attach", text)
-
-
-def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:
-    """PersistentVolumes whose data go with their claim. One finding for all, if they are many."""
-    policies = ((claim, pv) for claim, (_, pv) in claims.items() if pv is not None)
-    found = [(c, pv) for c, pv in policies if (pv.get("spec") or {}).get("persistentVolumeReclaimPolicy") == "Delete"]
-    if len(found) > _EACH_NAMED:
-        text = (
-            f"{len(found)} PersistentVolumes have reclaim policy Delete (`kubectl get pv`): their data is deleted "
-            "with their"
-        )
-        yield Finding("reclaim-policy-delete", f"{text} claims. To keep it, run for each: {RETAIN.format(pv='NAME')}")
-        return
-    for claim, pv in found:
-        text = (
-            f"PersistentVolume {name_of(pv)} has reclaim policy Delete: the data of claim {'/'.join(claim)} is "
-            f"deleted with the claim. To keep it: {RETAIN.format(pv=name_of(pv))}"
-        )
-        yield Finding("reclaim-policy-delete", text)
 
 
 def changed_templates(
@@ -272,10 +197,3 @@ def _other_image(pod: Obj, workload: Obj) -> str:
         if wanted.get(container["name"], container["image"]) != container["image"]
     ]
     return f" ({', '.join(changed)})" if changed else ""
-
-
-def _volume(pv: Obj) -> Volume | None:
-    try:
-        return volume_of(pv)
-    except UnusableVolume:
-        return None

@@ -414,7 +414,7 @@ class RequestHandlers:
                 cib = file.to_live_cib()
             except (ConfigError, UnknownAgent) as error:
                 raise Refusal(f"the leader cannot use the file: {error}", Exit.CONFIG) from None
-            diagnosis = diagnose(file)
+            diagnosis = diagnose(file, with_candidates=isinstance(order, api.Diagnose) and order.with_candidates)
             if isinstance(order, api.Diagnose):
                 return diagnosis
             assert kube is not None

@@ -15,7 +15,6 @@ from hamgr.api.codes import NOT_CHECKED
 from hamgr.api.status import REPLICA, Finding, StatusDoc, ZoneStatus
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.disks.findings import check_protected_disks
 from hamgr.controller.parts import Parts
 from hamgr.controller.standby.advance_pulls import AdvancePulls
 from hamgr.controller.status.collection import LeaderView
@@ -146,7 +145,7 @@ class Checkup:
 
 def _check(facts: Facts) -> _Result:
     found = [finding for check in CHECKS if check.in_status for finding in check.run(facts)]
-    found += (*check_node_fences(facts), *check_protected_disks(facts))
+    found += check_node_fences(facts)
     stopped = {each.id for each in facts.resources if not each.node}
     shown = min(_NODES_SHOWN, _NODES_SHOWN_IN_ALL // max(len(facts.protected), 1))
     other_nodes: dict[str, dict[str, str]] = {}

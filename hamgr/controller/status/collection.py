@@ -12,9 +12,8 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.fencing.level_health import assess_levels
-from hamgr.controller.fencing.protected_targets import make_judge
 from hamgr.controller.parts import Parts
-from hamgr.doctor.facts import DaemonFacts, Facts, Survey
+from hamgr.doctor.facts import DaemonFacts, Facts, Survey, make_judge
 from hamgr.fencer.provable import LevelHealth
 from hamgr.kube.objects import Obj
 
@@ -40,16 +39,17 @@ class LeaderView:
         silent = [
             node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
         ]
+        down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
         daemons = DaemonFacts(
             tuple(members),
             unheard,
             len(config.endpoints),
             etcd=config,
             etcd_down=background.etcd.down,
+            down=down,
             silent=silent,
             closed_kubelets=parts.observations.list_closed_kubelets(),
         )
-        down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
         return cls(deps, daemons, down, background.workloads.known(), assess_levels(parts), parts.settings.power_fence)
 
     def collect_facts(self, file: ClusterFile, cib: Cib, survey: Survey) -> Facts:

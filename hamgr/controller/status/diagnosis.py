@@ -5,21 +5,34 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 
-from hamgr.api.codes import YES, Code, look_up
-from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, SingleServer
-from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten
+from hamgr.api.requests import Candidate, CheckProtection, CheckResult, Diagnosis, SingleServer
+from hamgr.api.status import Finding
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.disks.findings import check_protected_disks
 from hamgr.controller.disks.inquiry import read_workloads
 from hamgr.controller.parts import Parts
 from hamgr.controller.status.collection import LeaderView
-from hamgr.doctor.checks import CHECKS, CLUSTER_CHECKS, DAEMON_CHECKS, PROTECTED_CHECKS, Check
+from hamgr.doctor import needs
+from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
+from hamgr.doctor.checks import (
+    ADMISSION,
+    CHECKS,
+    CLUSTER_CHECKS,
+    DAEMON_CHECKS,
+    PROTECTED_CHECKS,
+    SURROUNDINGS,
+    SURVIVORS,
+    fails_doctor,
+    grade_results,
+    is_refusal,
+    run_checks,
+)
 from hamgr.doctor.facts import Facts, take_survey
-from hamgr.doctor.protected import check_labels, find_unprotected
+from hamgr.doctor.protected import check_labels, find_unprotected, list_unprotected
 from hamgr.doctor.rehearsal import Rehearsal
 from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
@@ -28,10 +41,9 @@ from hamgr.executor.operations import Op
 from hamgr.executor.sets import CHECK_SINGLE
 from hamgr.kube.errors import Conflict
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import POD
-from hamgr.protection.workloads import ANNOTATION_REPLICAS, Workload, parse_reference
+from hamgr.protection.catalog import Catalog
 
-_ADMISSION = "admission, quota and Secrets"
+_MOST_CANDIDATES = 200  # bounds the leader's work, and the size of its answer in the store
 _START_CHECK_MS = 10_000
 _REHEARSE_FOR_S = 20.0
 _MOST_REHEARSED = 20  # of more, the last regular rehearsals count
@@ -45,38 +57,51 @@ class Doctor:
     view: LeaderView
     on_rehearsed: Callable[[str, tuple[Finding, ...]], None]
 
-    def diagnose(self, file: ClusterFile) -> Diagnosis:
+    def diagnose(self, file: ClusterFile, *, with_candidates: bool = False) -> Diagnosis:
         """Run all checks. A finding is critical if the answer is not yes. Raises KubeError."""
         kube, catalog = self.view.deps.executor_deps.kube, self.view.deps.catalog
-        servers: list[SingleServer] = []
         if kube is None:
-            results = [CheckResult(check.name, tuple(check.run(self.view.daemons))) for check in DAEMON_CHECKS]
-        else:
-            facts = self._collect_facts(kube, file)
-            results = _run(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
-            results += [CheckResult("disks", tuple(check_protected_disks(facts)))] if facts.protected else []
-            starts = tuple(self._check_starts(facts, servers.append))
-            results.append(CheckResult(_ADMISSION, (*starts, *self._rehearse_all(kube, facts))))
-            if catalog is not None:
-                others = (*check_labels(catalog), *find_unprotected(catalog, self.parts.settings.namespace))
-                results.append(CheckResult("unprotected workloads", others))
-        return replace(_grade(results, lambda each: _fails_doctor(look_up(each.code))), servers=tuple(servers))
+            return grade_results((check.report(self.view.daemons) for check in DAEMON_CHECKS), fails_doctor)
+        servers: list[SingleServer] = []
+        candidates: tuple[Candidate, ...] = ()
+        facts = self._collect_facts(kube, file)
+        results = run_checks(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
+        dry_runs = (*self._check_starts(facts, servers.append), *self._rehearse_all(kube, facts))
+        results = _add_dry_runs(results, dry_runs, needs.workload(facts))
+        if catalog is not None:
+            candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
+            refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}
+            others = (*check_labels(catalog), *find_unprotected(catalog, self.parts.settings.namespace, refused))
+            results.append(CheckResult("unprotected workloads", others))
+        return replace(grade_results(results, fails_doctor), servers=tuple(servers), candidates=candidates)
 
     def diagnose_workload(self, file: ClusterFile, order: CheckProtection) -> Diagnosis:
         """Check one workload as if it were protected. Critical findings are reasons to refuse it. Raises KubeError."""
         kube = self.view.deps.executor_deps.kube
         assert kube is not None
         facts = self._collect_facts(kube, file)
-        workload = _read_candidate(kube, facts, order)
+        workload = read_candidate(kube, facts, order)
         workloads = {each.id: each for each in facts.protected_workloads} | {workload.id: workload}
         facts = replace(facts, protected_workloads=list(workloads.values()))
-        results = _run(facts, (*CLUSTER_CHECKS, *PROTECTED_CHECKS))
-        results.append(CheckResult("disks", tuple(check_protected_disks(facts))))
-        own = {workload.id: [each for each in facts.protected if each.id == workload.id]}
-        results.append(CheckResult(_ADMISSION, tuple(self._rehearse(kube, facts, own))))
+        own = [each for each in facts.protected if each.id == workload.id]
+        results = run_checks(facts, (*CLUSTER_CHECKS, *PROTECTED_CHECKS))
+        results = _add_dry_runs(results, tuple(self._rehearse(kube, facts, {workload.id: own})))
+        results.append(report_unknowns(facts, own))
         subjects = ("", workload.id)
         results = [replace(r, findings=tuple(f for f in r.findings if f.resource in subjects)) for r in results]
-        return _grade(results, lambda each: look_up(each.code).refuses)
+        return grade_results(results, is_refusal)
+
+    def _judge_unprotected(
+        self, kube: Kube, facts: Facts, catalog: Catalog, results: Iterable[CheckResult]
+    ) -> tuple[Candidate, ...]:
+        managed = {f"{namespace}/{name}" for namespace, name in facts.workloads}
+        workloads = [
+            each for each in list_unprotected(catalog, self.parts.settings.namespace) if each.id not in managed
+        ]
+        rehearsal = Rehearsal(kube.within(_REHEARSE_FOR_S).rehearse(), facts.cache, time.monotonic, facts.etcd)
+        together = replace(facts, protected_workloads=workloads)
+        shared = Diagnosis((*results, *run_checks(together, (*SURROUNDINGS, SURVIVORS)))).findings
+        return judge_candidates(facts, workloads, shared, partial(rehearse_candidate, rehearsal), _MOST_CANDIDATES)
 
     def _collect_facts(self, kube: Kube, file: ClusterFile) -> Facts:
         cib, cache = file.to_live_cib(), self.view.deps.cache
@@ -128,27 +153,9 @@ class Doctor:
                     )
 
 
-def _fails_doctor(code: Code) -> bool:
-    return code.refuses or code.ends_protection or code.answer != YES
-
-
-def _read_candidate(kube: Kube, facts: Facts, order: CheckProtection) -> Workload:
-    """Return the workload as `hamgr protect` would leave it. Also raises ValueError."""
-    namespace, kind, name = parse_reference(order.workload)
-    obj = kube.get(kind.path(name, namespace))
-    if order.allow_replicas:
-        obj["metadata"]["annotations"] = {ANNOTATION_REPLICAS: "true"}
-    return Workload.collect(kind, obj, facts.cache.list(POD, namespace))
-
-
-def _run(facts: Facts, checks: Iterable[Check[Facts]]) -> list[CheckResult]:
-    return [CheckResult(check.name, tuple(dict.fromkeys(check.run(facts)))) for check in checks if check.applies(facts)]
-
-
-def _grade(results: Iterable[CheckResult], is_critical: Callable[[Finding], bool]) -> Diagnosis:
-    def grade(finding: Finding) -> Finding:
-        return replace(finding, severity=CRITICAL) if is_critical(finding) else finding
-
-    return Diagnosis(
-        tuple(replace(each, findings=tuple(shorten(map(grade, each.findings), MOST_OF_A_KIND))) for each in results)
-    )
+def _add_dry_runs(results: Iterable[CheckResult], found: tuple[Finding, ...], skipped: str = "") -> list[CheckResult]:
+    """A right that a dry run lacks belongs to the check of the rights, which would otherwise say "ok" beside it."""
+    rights = tuple(each for each in found if each.code == "rights-missing")
+    others = tuple(each for each in found if each not in rights)
+    merged = (replace(each, findings=(*each.findings, *rights)) if each.name == "rights" else each for each in results)
+    return [*merged, CheckResult(ADMISSION, others, "hamgrd lacks rights" if rights and not others else skipped)]

@@ -543,7 +543,10 @@ class Reporter:
 
 
 def _drop_repeats(findings: Sequence[Finding], document: StatusDoc) -> list[Finding]:
-    """Where the scheduler has found no other node for a resource, the forecast need not say so too."""
+    """Where the scheduler has found no other node for a resource, the forecast only contributes the cause."""
     stranded = {each.resource for each in findings if each.code == "no-failover"}
-    parts = {leaf.id for top in document.resources if top.id in stranded for leaf in top.leaves()}
-    return [each for each in findings if not (each.code == "no-second-node" and each.resource in parts)]
+    tops = {leaf.id: top.id for top in document.resources if top.id in stranded for leaf in top.leaves()}
+    repeats = {each for each in findings if each.code == "no-second-node" and each.resource in tops}
+    causes = {("no-failover", tops[each.resource]): each.cause for each in findings if each in repeats}
+    kept = (each for each in findings if each not in repeats)
+    return [replace(each, cause=causes.get((each.code, each.resource), each.cause)) for each in kept]

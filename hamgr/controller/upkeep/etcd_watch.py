@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from math import inf
 
 from hamgr.api.status import Finding
 from hamgr.controller.chore import Chore
 from hamgr.controller.upkeep.etcd_replacement import MemberReplacement
-from hamgr.doctor.etcd import find_expiring_certificates, find_members_down, report_member_down
+from hamgr.doctor.etcd import find_expiring_certificates, find_member_node, find_members_down, report_member_down
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.store.config import StoreConfig
@@ -24,7 +25,7 @@ class EtcdWatch(Chore):
 
     def __init__(self, config: StoreConfig, kube: Kube | None, cache: Cache | None) -> None:
         super().__init__()
-        self._config = config
+        self._config, self._cache = config, cache
         self._replacement = MemberReplacement(config, kube, cache, self.news.append) if kube and cache else None
         self._down_since: dict[str, float] = {}
         self.down: set[str] = set()  # the endpoints that are reported
@@ -43,5 +44,7 @@ class EtcdWatch(Chore):
         finally:
             lasting = (endpoint for endpoint, since in self._down_since.items() if now - since >= _REPORT_AFTER_S)
             found = {endpoint: report_member_down(self._config, endpoint, down, outlook) for endpoint in lasting}
+            if cache := self._cache:
+                found = {each: replace(found[each], cause=find_member_node(each, cache)) for each in found}
             self.news.extend(("etcd_member_down", found[endpoint].text) for endpoint in found.keys() - self.down)
             self.findings, self.down = (*found.values(), *self._expiring), set(found)

@@ -10,12 +10,13 @@ from fixtures.checked_world import ADOPTED_MODE, MODES, PROTECTED_MODE, REQUIRED
 
 from hamgr.api.codes import NO, WAIT, YES
 from hamgr.api.requests import CheckProtection
-from hamgr.api.verdict import Verdicts
+from hamgr.api.verdict import Verdicts, judge
 from hamgr.cli import doctor, protect, why
 from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.protected import explain
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.daemon.metrics import cluster_metrics
+from hamgr.doctor.preview import Preview
 from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.topology import DeviceConfig
 from hamgr.kube.objects import NODE, POD, PV
@@ -332,3 +333,33 @@ def test_a_disk_on_two_nodes_is_an_obstacle_for_its_own_workload():
     world.attach("n2")
     (finding,) = (each for each in world.start().settle().findings if each.code == "disk-attached-twice")
     assert (finding.resource, finding.severity) == (world.name, "critical")
+
+
+UNPROTECTED = [(change, answer, code) for change, modes, answer, code in OBSTACLES if PROTECTED_MODE in modes]
+OF_AN_INSTALL = (etcd_without_a_spare_member, only_hamgrd_on_its_node)
+
+
+@pytest.mark.parametrize(("change", "answer", "code"), UNPROTECTED)
+def test_a_workload_gets_the_same_verdict_before_it_is_protected_and_before_the_install(
+    change, answer, code, monkeypatch
+):
+    monkeypatch.setattr("hamgr.doctor.checks.check_etcd_members", lambda _config: ())
+    world = CheckedWorld()
+    change(world)
+    world.deployment["metadata"]["labels"] = {}
+    world.start().serve_lists()
+    diagnoses = [world.checkup.call_doctor().diagnose(world.file, with_candidates=True)]
+    diagnoses += (
+        []
+        if change in OF_AN_INSTALL or world.fencing != "[volume]"
+        else [Preview(world.kube, "hamgr-system", "default").diagnose()]
+    )
+    for diagnosis in diagnoses:
+        (candidate,) = diagnosis.candidates
+        verdict = judge(each for each in candidate.findings if each.resource)
+        assert (candidate.workload, str(verdict)) == (world.name, f"{answer} ({code})" if code else answer)
+    assert [
+        path
+        for method, path, _, query in world.kube.requests
+        if method != "GET" and "reviews" not in path and query.get("dryRun") != "All"
+    ] == []

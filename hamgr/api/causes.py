@@ -1,0 +1,66 @@
+"""Turns findings into warnings for people, one for each cause. Pure.
+
+Verdicts, metrics and JSON keep using the findings themselves.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from hamgr.api.codes import NO
+from hamgr.api.status import CRITICAL, Finding, some_of
+from hamgr.api.verdict import is_obstacle, judge
+
+TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+_NODE_FAILURES = ("node-unclean", "node-offline", "node-silent", "kubelet-silent", "member-gone", "node-tainted")
+"""Of several about one node, the earliest in this list explains the others."""
+_OF_A_FAILED_NODE = (*_NODE_FAILURES, "attacher-lost", "fence-leftover", "kept-off", "machine-not-started")
+
+
+def find_roots(findings: Sequence[Finding]) -> dict[str, Finding]:
+    """Return the finding that reports the failure of each node."""
+    return {
+        each.node: each for code in reversed(_NODE_FAILURES) for each in findings if each.code == code and each.node
+    }
+
+
+def merge_by_cause(findings: Sequence[Finding]) -> list[Finding]:
+    """Fold what follows from a node's failure into that node's warning. A critical finding keeps its own line."""
+    roots, kept = find_roots(findings), []
+    effects: dict[Finding, list[Finding]] = {}
+    for each in findings:
+        root = roots.get(each.node if each.code in _OF_A_FAILED_NODE else each.cause, each)
+        if root == each or each.severity == CRITICAL:
+            kept.append(each)
+        else:
+            effects.setdefault(root, []).append(each)
+    return merge_alike(replace(each, text="; ".join((each.text, *_summarize(effects.get(each, []))))) for each in kept)
+
+
+def merge_alike(findings: Iterable[Finding]) -> list[Finding]:
+    """Merge obstacles whose texts differ only in the name that they begin with, and so have one remedy."""
+    groups: dict[Finding, list[Finding]] = {}
+    for each in findings:
+        nameless = replace(each, resource="", text=each.text.removeprefix(each.resource))
+        groups.setdefault(nameless if is_obstacle(each) else each, []).append(each)
+    merged = []
+    for first, *others in groups.values():
+        names = some_of([each.resource for each in others if each.resource != first.resource])
+        merged.append(replace(first, text=f"{first.text}. The same applies to {names}") if names else first)
+    return merged
+
+
+def _summarize(effects: Sequence[Finding]) -> Iterator[str]:
+    obstacles: dict[str, list[Finding]] = {}
+    for each in effects:
+        if each.resource and is_obstacle(each):
+            obstacles.setdefault(each.resource, []).append(each)
+        else:
+            yield each.text
+    names: dict[str, list[str]] = {}
+    for name, found in obstacles.items():
+        names.setdefault("cannot fail over" if judge(found).answer == NO else "would fail over late", []).append(name)
+    yield from (f"until that is repaired, {some_of(each)} {effect}" for effect, each in names.items())

@@ -1,0 +1,83 @@
+"""Tells a hamgr that is not installed from one that is down or out of the caller's reach."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack, closing, suppress
+
+from hamgr.api.exits import Exit
+from hamgr.cli.connection import Target, find_own_namespace
+from hamgr.cli.exits import CommandError
+from hamgr.cli.kubectl_words import given_namespace
+from hamgr.cli.kubernetes import open_as_user
+from hamgr.cli.published import PublishedStore
+from hamgr.cli.status import fetch
+from hamgr.doctor.preview import Preview
+from hamgr.kube.connection import find_namespace
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.gateway import Kube
+from hamgr.kube.install import Install, find_install, find_install_by_labels
+from hamgr.store.errors import StoreError
+from hamgr.store.membership import MEMBERS
+from hamgr.store.store import Store
+
+
+class Absence(CommandError):
+    """No hamgrd can be asked. is_installed: None if the caller may not see that."""
+
+    def __init__(self, message: str, code: int, *, is_installed: bool | None) -> None:
+        super().__init__(message, code)
+        self.is_installed = is_installed
+
+
+def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> Store:
+    """Open the store. A command that has only a kubeconfig raises Absence if no hamgrd would answer."""
+    if where.open is None:
+        return open_store(where)
+    try:
+        with ExitStack() as stack:
+            store = stack.enter_context(closing(open_store(where)))
+            if isinstance(store, PublishedStore):
+                status, is_led = fetch(store)
+                is_alive = is_led and all(each.code != "status-old" for each in status.found)
+                why = "only its published status can be read (docs/security.md)" if is_alive else "it has no leader"
+            elif store.get("leader") is not None or store.read(MEMBERS).entries:
+                stack.pop_all()
+                return store
+            else:
+                why, is_alive = "no hamgrd runs, so nothing fails over", False
+    except CommandError as error:
+        if error.code not in (Exit.NO_OBJECT, Exit.NO_PERMISSION):
+            raise
+        raise _explain(where, str(error), error.code) from None
+    except StoreError as error:
+        raise _explain(where, str(error), error.exit_code) from None
+    raise _explain(where, why, Exit.UNAVAILABLE, is_alive=is_alive)
+
+
+def open_preview(kube: Kube, where: Target) -> Preview:
+    """Raises KubeError."""
+    return Preview(kube, find_own_namespace(where), given_namespace() or find_namespace(kube.config))
+
+
+def _explain(where: Target, why: str, code: int, *, is_alive: bool = False) -> Absence:
+    namespace = find_own_namespace(where)
+    with open_as_user(where) as kube:
+        try:
+            install = Install(namespace) if is_alive else _find_any_install(kube)
+        except Forbidden:
+            return Absence(f"Cannot tell whether hamgr is installed: {why}", code, is_installed=None)
+    if install is None:
+        return Absence("hamgr is not installed, so nothing fails over yet", Exit.NO_OBJECT, is_installed=False)
+    text = f"hamgr is installed in namespace {install.namespace}"
+    if install.namespace != namespace:
+        text += f", not in {namespace}: add --hamgr-namespace {install.namespace}"
+    else:
+        text += f", but cannot be asked: {why}. See `kubectl -n {namespace} get pods`"
+    return Absence(text, Exit.UNAVAILABLE if code == Exit.NO_OBJECT else code, is_installed=True)
+
+
+def _find_any_install(kube: Kube) -> Install | None:
+    with suppress(Forbidden):
+        return find_install(kube)
+    return find_install_by_labels(kube)

@@ -1,0 +1,59 @@
+"""The Helm values that `hamgr doctor` prints."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+from collections.abc import Sequence
+
+from hamgr.api.exits import Exit
+from hamgr.api.requests import Candidate
+from hamgr.cli.connection import Target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.kubernetes import open_as_user
+from hamgr.doctor.values import add_namespaces, suggest_values
+from hamgr.kube.gateway import Kube
+from hamgr.kube.install import Install, find_install, read_values
+
+_YAML_WORDS = ("yes", "no", "on", "off", "true", "false", "null")
+
+
+def fetch_values(where: Target, workloads: Sequence[Candidate], *, is_new: bool) -> tuple[dict[str, object], str]:
+    """Return the values, and the text of a values file with them. Raises CommandError."""
+    with open_as_user(where) as kube:
+        if is_new:
+            values = suggest_values(kube, workloads)
+            use = "Then pass `-f values.yaml` and your image to Helm, as the README shows."
+        else:
+            install = _require_install(kube)
+            values = suggest_values(kube, workloads, read_values(kube, install))
+            use = f"Then, in hamgr's source directory: `{install.format_upgrade('--reuse-values -f values.yaml')}`"
+    lines = ["# Helm values for this cluster. To save them: `kubectl hamgr doctor --values > values.yaml`", f"# {use}"]
+    for each in values:
+        lines += (f"# {line}" for line in textwrap.wrap(each.comment, 116, break_on_hyphens=False))
+        lines.append(f"{each.key}: {_format_value(each.value)}")
+    return {each.key: each.value for each in values}, "\n".join(lines)
+
+
+def format_namespaces(where: Target, more: str) -> str:
+    """Return the argument of Helm's --set that adds comma-separated namespaces to the list. Raises CommandError."""
+    if not re.fullmatch(r"[a-z0-9-]+(,[a-z0-9-]+)*", more):
+        raise CommandError(f"{more!r} is not a list of namespaces, such as shop,billing", Exit.USAGE)
+    with open_as_user(where) as kube:
+        names = add_namespaces(read_values(kube, _require_install(kube)), more.split(","))
+    return f"namespaces={{{','.join(names)}}}"
+
+
+def _require_install(kube: Kube) -> Install:
+    if (install := find_install(kube)) is None:
+        raise CommandError("Helm has no release of hamgr in this cluster", Exit.NO_OBJECT)
+    return install
+
+
+def _format_value(value: object) -> str:
+    """Quote a name that Helm would read as a number or a boolean."""
+    if isinstance(value, list):
+        return f"[{', '.join(map(_format_value, value))}]"
+    is_word = isinstance(value, str) and re.fullmatch("[a-z][-a-z0-9]+", value) and value not in _YAML_WORDS
+    return str(value) if is_word else json.dumps(value)

@@ -1,0 +1,111 @@
+"""Suggests the chart's values for a cluster."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from hamgr.api.requests import Candidate
+from hamgr.api.status import some_of
+from hamgr.cluster.profile_choice import ETCD, LIGHT
+from hamgr.fencer.drivers import STOPPABLE
+from hamgr.kube import attachers
+from hamgr.kube.csi_sources import csi_source
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import LEASE, PV, Obj, name_of
+
+NEVER_SUGGESTED = "kube-system"
+"""Whoever may create pods and read Secrets there controls the cluster."""
+_NEW_INSTALL = {"profile": LIGHT, "protectOnly": True}
+_LEASE_PREFIX = "external-attacher-leader-"
+
+
+class Value(NamedTuple):
+    key: str
+    value: object
+    comment: str
+
+
+def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | None = None) -> list[Value]:
+    """installed: the present release's values, from which nothing is taken away. Raises KubeError."""
+    present = installed or _NEW_INSTALL
+    used = {each.workload.partition("/")[0] for each in workloads}
+    fenceable = (each for each in workloads if all(finding.code != "unfenceable" for finding in each.findings))
+    wanted = {each.workload.partition("/")[0] for each in fenceable} - {NEVER_SUGGESTED}
+    namespaces = add_namespaces(present, () if present.get("protectAllNamespaces") else wanted)
+    about_namespaces = "hamgrd may delete pods and read Secrets in these namespaces. Remove those that you do not need."
+    if left_out := sorted(used - wanted - set(namespaces)):
+        about_namespaces += f" Left out, because the doctor's answer for their workloads is no: {some_of(left_out)}."
+    drivers = {
+        csi_source(pv).get("driver", "")
+        for pv in kube.list(PV.collection()).items
+        if (pv["spec"].get("claimRef") or {}).get("namespace") in {*wanted, *namespaces}
+    }
+    return [
+        Value(
+            "profile",
+            present.get("profile") or ETCD,
+            "light runs two or three pods, and needs no disk. Replicated sets should use etcd.",
+        ),
+        Value(
+            "protectOnly",
+            bool(present.get("protectOnly")),
+            "true grants only the rights of `protect`. `adopt` and `replicate` need false.",
+        ),
+        Value("namespaces", namespaces or ([] if installed else ["default"]), about_namespaces),
+        *(
+            Value(each.key, present[each.key], "As installed.") if present.get(each.key) else each
+            for each in (*_suggest_for_attacher(kube, drivers), _suggest_power_fence(drivers))
+        ),
+    ]
+
+
+def add_namespaces(values: Obj, more: Iterable[str]) -> list[str]:
+    return list(dict.fromkeys((*map(str, values.get("namespaces") or ()), *sorted(more))))
+
+
+def _suggest_for_attacher(kube: Kube, drivers: Collection[str]) -> Iterator[Value]:
+    lone = attachers.find_lone_attachers(attachers.list_attachers(kube))
+    if replaceable := [name for name, pod in lone.items() if attachers.is_replaceable(pod)]:
+        comment = (
+            f"CSI attacher {some_of(replaceable)} runs on one node. If that node dies, no disk moves for about 6 "
+            "minutes. true lets hamgrd delete pods in kube-system, so that it can replace the attacher."
+        )
+    elif lone:
+        comment = (
+            f"hamgr cannot replace CSI attacher {some_of(list(lone))}. Run it on two nodes, with --leader-election."
+        )
+    else:
+        comment = "Needed only if a CSI attacher in kube-system runs on a single node, and none does."
+    yield Value("replaceAttacher", bool(replaceable), comment)
+    lease, comment = _find_lease(kube, drivers) if replaceable else ("", "Optional: see docs/fencing.md.")
+    yield Value("attacherLease", lease, comment)
+
+
+def _find_lease(kube: Kube, drivers: Collection[str]) -> tuple[str, str]:
+    """Return the attacher's Lease, which the standard attacher names after its driver, and a comment."""
+    try:
+        names = {name_of(each) for each in kube.list(LEASE.collection(attachers.NAMESPACE)).items}
+    except Forbidden:
+        return "", "Not checked: you may not list the Leases in kube-system. A failover can take 15 s longer."
+    standard = names.intersection(_LEASE_PREFIX + re.sub("[^a-zA-Z0-9-]", "-", driver) for driver in drivers)
+    found = sorted(standard or (name for name in names if "attacher" in name and not name.startswith(_LEASE_PREFIX)))
+    if len(found) != 1:
+        choice = f"Choose one of {some_of(found)}" if found else "The attacher's Lease was not found"
+        return "", f"{choice}. Without it, a failover can take 15 s longer."
+    return found[0], (
+        "Saves up to 15 s when the attacher dies. In a rare network fault, you may then have to detach a disk by "
+        'hand (docs/fencing.md); "" avoids that.'
+    )
+
+
+def _suggest_power_fence(drivers: Collection[str]) -> Value:
+    if known := sorted(STOPPABLE.intersection(drivers)):
+        comment = (
+            f"Recommended: {some_of(known)} may not detach a disk until a hung machine is stopped. To let hamgr stop "
+            "it, create a cloud role or a Secret with keys, and name it here (docs/power-fence.md)."
+        )
+        return Value("powerFence", "", comment)
+    return Value("powerFence", "", "Stops a hung machine on TKE and EKS. No disk of those clouds was found.")

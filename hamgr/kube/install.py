@@ -1,0 +1,76 @@
+"""Finds hamgr's install in a cluster, and writes the Helm commands that change it."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import os
+import zlib
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from hamgr.kube.errors import Invalid, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import DEPLOYMENT, SECRET, Obj, annotations_of, labels_of, listed_in, namespace_of
+from hamgr.nesting import load_json
+
+DEFAULT_NAMESPACE, DEFAULT_RELEASE = "hamgr-system", "hamgr"
+_BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/hamgrd"
+_RELEASE = "meta.helm.sh/release-name"
+
+
+class Install(NamedTuple):
+    """release: empty unless Helm has installed it."""
+
+    namespace: str
+    release: str = ""
+
+    def format_upgrade(self, options: str) -> str:
+        """Return a command that works in hamgr's source directory."""
+        return f"helm upgrade {self.release or DEFAULT_RELEASE} config/chart -n {self.namespace} {options}"
+
+
+def find_install(kube: Kube) -> Install | None:
+    """Read hamgrd's ClusterRoleBinding, which no tenant can forge and which an uninstall removes. Raises KubeError."""
+    try:
+        binding = kube.get(_BINDING)
+    except NotFound:
+        return None
+    namespaces = (each.get("namespace") for each in listed_in(binding, "subjects"))
+    return Install(next(filter(None, namespaces), DEFAULT_NAMESPACE), annotations_of(binding).get(_RELEASE, ""))
+
+
+def find_install_by_labels(kube: Kube) -> Install | None:
+    """For a user who may not read bindings. Any tenant can set labels, so send nothing there. Raises KubeError."""
+    for path in (DEPLOYMENT.collection(), f"{DEPLOYMENT.base}/daemonsets"):
+        if found := kube.list(path, label_selector="app.kubernetes.io/name=hamgr").items:
+            return Install(namespace_of(found[0]), annotations_of(found[0]).get(_RELEASE, ""))
+    return None
+
+
+def read_values(kube: Kube, install: Install) -> Obj:
+    """Return the top-level values that `helm upgrade --reuse-values` would keep. Raises KubeError."""
+    selector = f"owner=helm,name={install.release},status!=superseded"
+    records = kube.list(SECRET.collection(install.namespace), label_selector=selector).items if install.release else []
+    if not records:
+        raise NotFound(404, "NotFound", f"Helm has no release of hamgr in namespace {install.namespace}")
+    try:
+        record = max(
+            records, key=lambda each: (labels_of(each)["status"] == "deployed", int(labels_of(each)["version"]))
+        )
+        release = load_json(gzip.decompress(base64.b64decode(base64.b64decode(record["data"]["release"]))))
+        return {**release["chart"]["values"], **(release.get("config") or {})}
+    except (ValueError, KeyError, TypeError, OSError, EOFError, zlib.error):
+        raise Invalid(0, "Damaged", f"Helm's record of release {install.release} cannot be read") from None
+
+
+def advise_upgrade(*settings: str) -> str:
+    """Return how to give the running hamgrd more rights. The chart tells it its release and namespace."""
+    own = Install(os.environ.get("HAMGR_NAMESPACE") or DEFAULT_NAMESPACE, os.environ.get("HAMGR_RELEASE", ""))
+    command = own.format_upgrade(" --set ".join(("--reuse-values", *settings)))
+    return f"In hamgr's source directory, run `{command}`. Without Helm, apply config/rbac.yaml of this version"
+
+
+def advise_namespaces(namespaces: Iterable[str], *settings: str) -> str:
+    """Helm replaces a list as a whole. The command reads the list when it runs, so an old message removes nothing."""
+    return advise_upgrade(f'"$(hamgr doctor --namespaces-with {",".join(namespaces)})"', *settings)
