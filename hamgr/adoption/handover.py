@@ -78,7 +78,7 @@ class Handover:
         if not workload.claims:
             yield "it writes to no PersistentVolumeClaim, so Kubernetes can restart it elsewhere without hamgr"
         if spec.get("paused"):
-            yield "its rollout is paused: run `kubectl rollout resume`"
+            yield f"its rollout is paused: run `kubectl -n {workload.namespace} rollout resume {workload}`"
         if ((spec.get("updateStrategy") or {}).get("rollingUpdate") or {}).get("partition"):
             yield "its updateStrategy has a partition: set that to 0"
         if first := before_scaling(workload.obj):
@@ -92,7 +92,7 @@ class Handover:
         own = [pod for pod in pods if workload.owns(pod) and not is_terminating(pod)]
         is_settled = len(own) == 1 and is_ready(own[0]) and workload.obj.get("status", {}).get("updatedReplicas")
         if spec.get("replicas", 1) == 1 and not (is_settled or is_adopted(workload.obj)):
-            yield "its current template has no single ready pod: wait for `kubectl rollout status`, or scale it to 0"
+            yield "its current template has no single ready pod: wait for its rollout to end, or scale it to 0"
 
     def list_hamgr_pods(self) -> list[Obj]:
         return [pod for pod in self.workload.list_pods(self.kube) if LABEL_CLUSTER in labels_of(pod)]
@@ -280,7 +280,8 @@ class Handover:
             return
         self.require_unreserved_claims()
         if self.workload.spec.get("paused"):
-            raise AdoptionError(f"cannot release {self.workload}: its rollout is paused. Run `kubectl rollout resume`")
+            resume = f"`kubectl -n {self.workload.namespace} rollout resume {self.workload}`"
+            raise AdoptionError(f"cannot release {self.workload}: its rollout is paused. Run {resume}")
         self.require_working_template()
 
     def list_unlabeled_pods(self) -> list[Obj]:

@@ -16,7 +16,17 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.executor.sets import ALONE, CANNOT_INITIALIZE, is_in_step
 from hamgr.kube.claim_marks import Marks, read_marks
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import ANNOTATION_GIVEN_BACK, LABEL_RESOURCE, POD, PVC, Kind, Obj, annotations_of, name_of
+from hamgr.kube.objects import (
+    ANNOTATION_GIVEN_BACK,
+    LABEL_RESOURCE,
+    POD,
+    PVC,
+    Kind,
+    Obj,
+    annotations_of,
+    name_of,
+    namespace_of,
+)
 from hamgr.kube.volumes import SELECTED_NODE
 from hamgr.kube.workloads import is_adopted
 
@@ -74,7 +84,8 @@ class Pair:
         """Raises AdoptionError once the provisioner has given up, which it shows by removing the selected node."""
         for claim in (each for each in self.read_claims() if not each["spec"].get("volumeName")):
             if SELECTED_NODE not in annotations_of(claim):
-                raise AdoptionError(f"no volume can be created for claim {name_of(claim)}: see `kubectl describe pvc`")
+                describe = f"`kubectl -n {namespace_of(claim)} describe pvc {name_of(claim)}`"
+                raise AdoptionError(f"no volume can be created for claim {name_of(claim)}: see {describe}")
             return f"the volume of claim {name_of(claim)}"
         return ""
 

@@ -273,4 +273,5 @@ def explain_copy(claim: Obj) -> str:
         return ""
     if state == STALE:
         return f"claim {name_of(claim)} was a replica's, and lacks later writes"
-    return f"claim {name_of(claim)} belongs to a pair, whose other disk may have later writes: run `hamgr unreplicate`"
+    undo = f"`hamgr unreplicate {read_marks(claim).workload or 'deployment/NAME'} -n {namespace_of(claim)}`"
+    return f"claim {name_of(claim)} belongs to a pair, whose other disk may have later writes: run {undo}"

@@ -69,7 +69,7 @@ class Release:
         own = [leaf for leaf in self._leader.read_status().leaves() if leaf.id in self.ids]
         if held := [leaf.id for leaf in own if leaf.maintenance or not leaf.managed]:
             raise AdoptionError(
-                f"cannot release {workload}: hamgr may not stop {some_of(held)}. Run `hamgr manage` or "
+                f"cannot release {workload}: hamgr may not stop {some_of(held)}. Run `hamgr manage {held[0]}` or "
                 "`hamgr maintenance off` first"
             )
         running = {leaf.id for leaf in own if leaf.nodes and workload.exists}

@@ -103,7 +103,7 @@ class Replication:
     def _explain_stale_claim(self) -> str:
         if self._is_new:
             return f"claim {self.pairing.claims[1]} has an earlier replica's outdated data. Delete it first"
-        return "`hamgr unreplicate` has not finished. Run it again"
+        return f"`hamgr unreplicate {self._workload.arguments}` has not finished. Run it again"
 
     def _find_services(self) -> list[Obj]:
         """Return those that must lead to the primary. One that also leads to other pods cannot be changed."""
@@ -231,7 +231,11 @@ class Replication:
         marks = [pairing.patch_claim(workload.namespace, number, mark_member(pairing.server)) for number in (0, 1)]
         start: list[Step] = [
             *map(Change, marks),
-            wait_until(handover, "the primary serves. If it fails, use `hamgr unreplicate`", self.pair.find_unpromoted),
+            wait_until(
+                handover,
+                f"the primary serves. If it fails, use `hamgr unreplicate {self._workload.arguments}`",
+                self.pair.find_unpromoted,
+            ),
         ]
         copy = Do(
             "Wait until the replica can take over.", partial(handover.wait, self.pair.find_uncopied, per_answer=True)
@@ -279,7 +283,8 @@ class Replication:
         handover = self._handover.reread_for_undo()
         if Pairing.read(handover.workload) is not None:
             handover.report(
-                f"The pair did not start. Restoring {self._workload}; if that fails, run `hamgr unreplicate`."
+                f"The pair did not start. Restoring {self._workload}; if that fails, run "
+                f"`hamgr unreplicate {self._workload.arguments}`."
             )
             Unreplication(self._leader, handover, keep=0).run()
             handover.report(f"{self._workload} is a single database again.")

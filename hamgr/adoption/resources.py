@@ -116,9 +116,9 @@ def find_resources(file: ClusterFile, workload: Workload, *, split_groups: bool 
             continue
         if isinstance(top, Clone):
             raise AdoptionError(
-                f"{workload} is the template of the set {top.id}, which Kubernetes alone cannot run. If `hamgr "
-                "replicate` made it, run `hamgr unreplicate`. Otherwise dump its data, then remove it with `hamgr "
-                "config edit`"
+                f"{workload} is the template of the set {top.id}, which Kubernetes alone cannot run. If `replicate` "
+                f"made it, run `hamgr unreplicate {workload.arguments}`. Otherwise dump its data, then remove it with "
+                "`hamgr config edit`"
             )
         if others := [part.id for part in parts if not belongs(part)]:
             if split_groups:

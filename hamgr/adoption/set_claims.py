@@ -42,7 +42,8 @@ def explain_pair(handover: Handover, leader: Leader | None, file: ClusterFile | 
     workload = handover.workload
     if (pairing := find_pairing(handover, leader, file)) is None:
         return ""
-    why = f"it is a pair, and claim {pairing.claims[1]} may have later writes. Run `hamgr unreplicate`"
+    why = f"it is a pair, and claim {pairing.claims[1]} may have later writes. "
+    why += f"Run `hamgr unreplicate {workload.arguments}`"
     if any(read_marks(claim).copy == MEMBER for claim in handover.read_claims()):
         return why
     if pairing.survivor is not None:
@@ -69,5 +70,5 @@ def _require_last_primary(handover: Handover, leader: Leader | None, claim: str,
         other = "another disk" if marks.primary_claim in ("", claim) else f"claim {marks.primary_claim}"
         raise AdoptionError(
             f"{refusal}, and {other} may have later writes. Start the set again and switch over to this claim's "
-            "instance, or choose a disk with `hamgr use-disk`"
+            "instance, or choose a disk with the command `use-disk`"
         )

@@ -35,7 +35,7 @@ def require_survivor(pairing: Pairing, workload: Workload, keep: int, primary: i
         return
     known = "is not on record" if primary is None else f"was {pairing.server}:{primary}"
     if primary is None:
-        other = ", or choose a disk with `hamgr use-disk`"
+        other = ", or choose a disk with the command `use-disk`"
     else:
         other = f", or go on with --keep {primary}" if pairing.can_keep(primary) else ""
     raise AdoptionError(

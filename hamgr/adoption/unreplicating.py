@@ -51,7 +51,7 @@ class Unreplication:
         kube, workload = handover.kube, handover.workload
         self._workload, self.before = workload, leader.read_file()
         if (pairing := find_pairing(handover, leader, self.before.file)) is None:
-            raise AdoptionError(f"{workload} is not a pair that `hamgr replicate` has made")
+            raise AdoptionError(f"{workload} is not a pair that `replicate` has made")
         self.pairing, self._pair = pairing, Pair(leader, handover, pairing)
         self.marks, self._record = self._pair.read_marks(), leader.read_set_record(pairing.server)
         self._ids = pairing.list_ids(self.before.file, workload)
@@ -89,7 +89,10 @@ class Unreplication:
             self._pair.require_no_fence()
             status = self._leader.read_status()
             if any(leaf.maintenance or not leaf.managed for leaf in self._pair.list_servers(status)):
-                raise AdoptionError(f"hamgr may not stop {self.pairing.clone}: run `hamgr manage` or `maintenance off`")
+                raise AdoptionError(
+                    f"hamgr may not stop {self.pairing.clone}: run `hamgr manage {self.pairing.clone}` or "
+                    "`hamgr maintenance off`"
+                )
             if self._needs_switchover:
                 self._find_backlog()
             else:

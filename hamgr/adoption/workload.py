@@ -87,6 +87,11 @@ class Workload:
         return f"{self.kind.name.lower()}/{self.name}"
 
     @property
+    def arguments(self) -> str:
+        """How a command of hamgr or kubectl names it."""
+        return f"{self} -n {self.namespace}"
+
+    @property
     def name(self) -> str:
         return name_of(self.obj)
 

@@ -44,7 +44,7 @@ kubectl patch pv {name} --type=merge -p '{{"metadata": {{"finalizers": null}}}}'
 kubectl create -f - <<'END'
 {json.dumps(_convert(pv))}
 END
-# 4. Start the workload, and run `hamgr protect` again.
+# 4. Start the workload, and protect it again.
 kubectl -n {namespace} wait pvc/{claim} --for=jsonpath='{{.status.phase}}'=Bound
 {start}"""
 

@@ -55,7 +55,7 @@ def fetch_lost_copy(where: Target, store: Store) -> Revision:
     if copy := find_lost_copy(secret, cluster, history(store) if current(store) else ()) or read_copy(secret, cluster):
         return copy
     text = (
-        f"Secret {namespace}/{SECRET_NAME} has no cluster file of {cluster}. Apply your own copy, or run `hamgr adopt` "
+        f"Secret {namespace}/{SECRET_NAME} has no cluster file of {cluster}. Apply your own copy, or run `adopt` "
         "for each workload that was adopted; neither restarts a pod that hamgr has started"
     )
     raise CommandError(text, Exit.NO_OBJECT)

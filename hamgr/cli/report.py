@@ -320,7 +320,7 @@ def _logs(store: Store, since: float, made: Report) -> None:
     begins = [f"{node} {datetime.fromtimestamp(log.since, UTC):%F %T}" for node, log in found.items()]
     if begins:
         made.missing.append(
-            f"logs before {', '.join(begins)}: see `kubectl logs` of the hamgrd pod there (Helm) or `journalctl -u "
+            f"logs before {', '.join(begins)}: see the log of the hamgrd pod there (Helm) or `journalctl -u "
             f"{_UNIT}` (systemd)"
         )
     if silent := [node for node in nodes if node not in found]:

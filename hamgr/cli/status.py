@@ -142,13 +142,13 @@ def _unled(doc: StatusDoc, store: Store) -> StatusDoc:
     if members:
         why = (
             f"though hamgrd runs on {', '.join(members)}. One of them leads within seconds, unless none can reach the "
-            "Kubernetes API server: see `hamgr events -n 5`, and `kubectl logs` of a hamgrd pod (Helm) or `journalctl "
+            "Kubernetes API server: see `hamgr events -n 5`, and the log of a hamgrd pod (Helm) or `journalctl "
             "-u hamgrd -p warning` (systemd)"
         )
     else:
         why = (
-            "and no hamgrd runs: check `kubectl -n hamgr-system get pods` (Helm), or run `systemctl start hamgrd` on "
-            "the nodes (systemd)"
+            "and no hamgrd runs: check `kubectl get pods -A -l app.kubernetes.io/name=hamgr` (Helm), or run "
+            "`systemctl start hamgrd` on the nodes (systemd)"
         )
     text = f"there is no leader, so nothing is decided, moved or fenced, {why}"
     return doc.with_findings((Finding("no-leader", text), *doc.found))

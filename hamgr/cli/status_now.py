@@ -106,6 +106,6 @@ def of_age(doc: StatusDoc, now: datetime) -> Iterator[Finding]:
     if age_s > OLD_S + doc.refresh_s - REFRESH_S:
         text = (
             f"this status is {age_s:.0f} s old: {doc.leader or 'the leader'} cannot write to the store or hangs (see "
-            "`kubectl logs` of its hamgrd pod or, with systemd, `journalctl -u hamgrd` there), or the clocks differ"
+            "the log of its hamgrd pod or, with systemd, `journalctl -u hamgrd` there), or the clocks differ"
         )
         yield Finding("status-old", text)

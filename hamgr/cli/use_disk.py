@@ -34,7 +34,9 @@ def _require_stopped(kube: Kube, namespace: str, kept: str, others: list[str]) -
         if used and node_of(pod) and not has_ended(pod):
             remedy = "Stop it first; if its node is dead, switch that off and delete the pod with --force"
             if is_instance:
-                remedy = f"While hamgr runs the set, use `hamgr switchover --accept-loss`. Otherwise: {remedy}"
+                remedy = (
+                    f"While hamgr runs the set, use its command `switchover` with --accept-loss. Otherwise: {remedy}"
+                )
             raise CommandError(f"cannot use claim {kept}: pod {name_of(pod)} may still write to {used[0]}. {remedy}")
 
 

@@ -63,7 +63,7 @@ def check_budgets(facts: Facts) -> Iterator[Finding]:
                 text = (
                     f"PodDisruptionBudget {namespace}/{name_of(budget)} allows no eviction of hamgr's pods, so a drain "
                     f"waits until hamgr has moved {base_of(primitive.id)}. Give it a numeric `minAvailable` (0 allows "
-                    "the eviction), or use `hamgr protect` instead"
+                    "the eviction), or protect the workload instead of adopting it"
                 )
                 yield Finding("budget-blocks-eviction", text, resource=primitive.id)
 

@@ -79,7 +79,7 @@ def await_empty_node(store: Store, node: str, request: ShutdownRequest) -> None:
             elif not is_accepted:
                 obstacle = "no leader has accepted the request"
             else:
-                obstacle = f"the leader does not stop {left}: see `hamgr why`, and check for maintenance"
+                obstacle = f"the leader does not stop {left}: see `hamgr status`, and check for maintenance"
                 progress_at = time.monotonic() if ask_through(store, AskRest()).doing else progress_at
         except StoreError as error:
             if request.read_progress() and request.is_node_empty():

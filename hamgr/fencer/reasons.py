@@ -40,7 +40,7 @@ _TEXTS = {
     # why a level cannot prove anything here; each level has some of its own
     "cbs-without-csi": (
         "PersistentVolume {pv} is a qcloudCbs volume, and no VolumeAttachment shows that the CBS CSI driver holds it: "
-        "`hamgr protect --dry-run` prints the steps that make it a CSI volume without copying data"
+        "a dry run of `protect` prints the steps that make it a CSI volume without copying data"
     ),
     "volume-unprovable": (
         "volume {volume} of pod {pod} is not a CSI volume ({kind}), and hamgr cannot tell when a node can no longer "
@@ -108,7 +108,7 @@ _TEXTS = {
         "node {node} has not restarted since it was fenced: reboot it, or `hamgr unfence {node}` if none of its old "
         "pods runs there any more"
     ),
-    "pod-still-there": "pod {pod} is still on node {node}: `kubectl describe pod` says what holds it",
+    "pod-still-there": "pod {pod} is still on node {node}: its finalizers and events show what holds it",
     "volume-still-used": (
         "node {node} still reports {pv} in use: its kubelet has to unmount it; if it does not, reboot it"
     ),

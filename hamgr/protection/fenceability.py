@@ -48,8 +48,6 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.protection.replacement import report_contest, report_destinations, report_waiting_pod
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, Placement
 
-_MANAGED = "hamgr runs its pod. Run `hamgr release` first"
-
 
 @dataclass(frozen=True)
 class Fenceability:
@@ -221,7 +219,9 @@ class Fenceability:
         listed = (pod for claim in sorted(placement.claims) for pod in self.list_users(placement.namespace, claim))
         users = list({uid_of(pod): pod for pod in listed}.values())
         if any(LABEL_CLUSTER in labels_of(pod) for pod in users) or is_adopted(placement.workloads[0].obj):
-            yield _MANAGED
+            first = placement.workloads[0]
+            name = first.id.partition("/")[2] if first.template else "deployment/NAME"
+            yield f"hamgr runs its pod. Run `hamgr release {name} -n {first.namespace}` first"
             return
         if placement.node and placement.node not in self.nodes and not self.admits_any_node:
             yield f"node {placement.node} is not in hamgr's cluster. Add it to `nodes` in the cluster file"

@@ -108,11 +108,9 @@ def check_one_warning_after_crash(cluster):
     def has_failed_over():
         status = json.loads(cluster.run_plugin("status", "--output=json"))
         is_serving = all(each["ready"] and node not in each["pods"].values() for each in status["protected"])
-        return is_serving and {each["code"] for each in status["findings"]} == {
-            "node-offline",
-            "no-second-node",
-            "single-hamgrd",
-        }
+        codes = {each["code"] for each in status["findings"]}
+        is_over = is_serving and all(each["answer"] == "no" for each in status["failover"].values())
+        return is_over and "node-offline" in codes and not any(code.startswith("workload-") for code in codes)
 
     cluster.until(has_failed_over)
     (warning,) = cluster.paste("hamgr status").partition("Warnings:\n")[2].partition("\n\n")[0].splitlines()

@@ -382,7 +382,7 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
     if (better := surpassing(record, group.me, own, heard)) is not None:
         told = f"{name} is not promoted: {group.name(better)} is ahead of it"
         if group.me in record.unrelated:  # or it only seems so: they may have a third history
-            raise Refused(f"{told}: name its node, or else `hamgr reseed` it first", better)
+            raise Refused(f"{told}: name its node, or else run `hamgr reseed {name}` first", better)
         raise Refused(told, better, has_more=True)
     if is_unproven:
         in_doubt |= heard.keys()

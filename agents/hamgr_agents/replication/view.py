@@ -123,9 +123,9 @@ class Seen:
     def why_no_copy(self, *, had_filter: bool) -> str:
         """What one that follows has written itself, or leaves out, for people; empty: nothing."""
         if filters := self.filters():
-            return f"it skips rows because of {' and '.join(filters)}; `hamgr reseed` repairs it"
+            return f"it skips rows because of {' and '.join(filters)}; hamgr's `reseed` repairs it"
         if had_filter:
-            return "it had a replication filter, and may lack rows; `hamgr reseed` repairs it"
+            return "it had a replication filter, and may lack rows; hamgr's `reseed` repairs it"
         return (
             "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written.shown()}"
         )

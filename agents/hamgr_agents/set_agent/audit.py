@@ -113,7 +113,7 @@ class InstanceAudit(SetAccess):
             return Findings()
         if all(map(has_commit_guard, self._running(ctx, ctx.number or 0))):
             return Findings((f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}",))
-        return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: `hamgr restart` of the set adds it",))
+        return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: hamgr's `restart` of the set adds it",))
 
 
 def _audit_outside_source(seen: Seen) -> Findings:
@@ -128,6 +128,6 @@ def audit_directories(session: Session) -> Findings:
     names = ", ".join(str(name) for (name,) in session.rows("SHOW DATABASES LIKE '#mysql50#hamgr-%'"))
     problem = (
         f"it lists hamgr's directory {names} as a database, so a dump of all databases loads only with --force: "
-        "`hamgr restart` of the set hides the directory"
+        "hamgr's `restart` of the set hides the directory"
     )
     return Findings(problems=(problem,) if names else ())

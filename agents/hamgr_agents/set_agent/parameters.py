@@ -85,7 +85,7 @@ SET_PARAMETERS = (
     Parameter("copy_port", "Port on which an instance serves copies of its data", type="integer", default="4444"),
     Parameter(
         "on_divergence",
-        "What to do with a replica that has errant transactions. keep-out: exclude it until `hamgr reseed`; reseed: "
+        "What to do with a replica that has errant transactions. keep-out: exclude it until you reseed it; reseed: "
         "reseed it automatically. The errant transactions are saved on its disk.",
         type="select",
         default="keep-out",

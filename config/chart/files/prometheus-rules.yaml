@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A workload has lost the label hamgr.io/protect=true ({{ $labels.job }})
-          description: "`hamgr status` names it. Run `hamgr protect` again, or `hamgr unprotect` if that is intended."
+          description: "`hamgr status` names it, with the commands that protect it again or dismiss this warning."
       - alert: HamgrFailover
         expr: increase(hamgr_failovers_total[10m]) > 0
         labels: {severity: info}

@@ -18,7 +18,10 @@ _FORMATS = (
         r"Cluster [Nn]ame:|(Corosync|Pacemaker) Nodes:|Resource: \S+ \(class=",
         "This is output of pcs, not a CIB: run `pcs cluster cib > cib.xml` on the cluster and use that file.",
     ),
-    (r"cluster *:", "This is a hamgr cluster file, not a CIB: give it a name ending in .yaml and run `hamgr verify`."),
+    (
+        r"cluster *:",
+        "This is a hamgr cluster file, not a CIB: give it a name ending in .yaml and run `hamgr verify FILE`.",
+    ),
     (
         r"(crm configure|node|primitive|group|clone|ms|(co)?location|order|property|(rsc|op)_defaults) +[\w$]",
         "This is crm shell text (`crm configure show`), not a CIB: run `cibadmin --query > cib.xml` or "

@@ -107,6 +107,6 @@ class GivenBack:
                     submit(partial(kube.patch_merge, PVC.path(claim, workload.namespace), unmark))
 
     def list_findings(self) -> list[Finding]:
-        advice = "Remove its resources from the cluster file, or run `hamgr adopt` again"
+        advice = "Remove its resources from the cluster file, or adopt it again"
         texts = (f"{one} in namespace {one.namespace} was released, so hamgr ignores it" for one in self._dropped)
         return [Finding("workload-released", f"{text}. {advice}") for text in texts]

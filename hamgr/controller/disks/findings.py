@@ -124,7 +124,7 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
             f"claim {told} is being deleted: kubelets refuse new pods with it, so nothing can start or fail over. "
             f"Keep the data: {RETAIN.format(pv=named)}, then create a new claim with volumeName {named} (clear the "
             "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file. If the deletion is "
-            "intended, as for a restore: `hamgr disable` and `hamgr unmanage` the resources that use it"
+            "intended, as for a restore: use hamgr's commands `disable` and `unmanage` on the resources that use it"
         )
     if pv is not None and is_terminating(pv):
         return (

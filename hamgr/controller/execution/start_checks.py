@@ -93,7 +93,8 @@ class StartChecks:
     def _classify(self, action: GraphAction) -> tuple[str, str]:
         """Return the code of the finding for a failed check, and what happens next."""
         if action.task == "stop":
-            return "slow-start", "It is moved or restarted afterwards. `hamgr disable` or `--anyway` stops it now"
+            disable = f"`hamgr disable {base_of(action.resource)}`"
+            return "slow-start", f"It is moved or restarted afterwards. {disable} or `--anyway` stops it now"
         outlook = "It keeps serving, and is moved or restarted once that is fixed"
         if action.task == "demote":
             return "restart-waits", outlook

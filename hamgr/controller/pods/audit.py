@@ -99,7 +99,7 @@ class Known:
 
 _KUBERNETES_DID_S = 2.0  # what follows a parked pod's start by itself: a fence that has just ended, say
 _PROBED_SOON_S = 10.0
-_RESTORE = "If the store has lost its data, run `hamgr config restore`, or `hamgr adopt` its workload again"
+_RESTORE = "If the store has lost its data, run `hamgr config restore`, or adopt its workload again"
 
 
 def audit(pods: Iterable[Mapping[str, Any]], known: Known) -> tuple[Finding, ...]:

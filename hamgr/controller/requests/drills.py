@@ -115,9 +115,7 @@ class Drills:
             raise Refusal(f"there is no fault {order.fault!r}: choose from {', '.join(FAULTS)}", Exit.USAGE)
         protected = find_protected_target(self._parts, order.target)
         if protected and order.fault == "container":
-            text = (
-                f"hamgr does not restart the containers of {order.target}: use `hamgr drill pod` or `hamgr drill node`"
-            )
+            text = f"hamgr does not restart the containers of {order.target}: use `hamgr drill pod {order.target}`"
             raise Refusal(text, Exit.USAGE)
         self._require_whole()
         self._parts.recorder.emit("drill", f"{by} has started a drill: {_named(order)}", level="warning", by=by)

@@ -39,7 +39,7 @@ def forget_set(
                 if is_member(kube.get(PVC.path(name_of(claim), namespace_of(claim)))):  # the cache may lag
                     raise Refusal(
                         f"cannot forget {name}: its record says whether claim {namespace_of(claim)}/{name_of(claim)} "
-                        "has every write. Run `hamgr unreplicate` or `hamgr use-disk`, or delete the claim",
+                        "has every write. Use the command `unreplicate` or `use-disk`, or delete the claim",
                         Exit.ERROR,
                     )
         leadership.fenced_txn(deletes=[SETS + name])

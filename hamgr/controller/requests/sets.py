@@ -149,7 +149,7 @@ def _with_roles(parts: Parts, resource: str) -> tuple[str, str]:
             able = [p for p in found if isinstance(p, Primitive) and has_action(parts.agents, p.agent, "promote")]
             if isinstance(top, Clone) and able:
                 return top.id, able[-1].id
-            raise Refusal(f"{resource} has no roles: use `hamgr move`", Exit.USAGE)
+            raise Refusal(f"{resource} has no roles: use `hamgr move {resource} NODE`", Exit.USAGE)
     known = ", ".join(dict.fromkeys(parts.cluster.configured.clones.values())) or "none"
     raise Refusal(f"there is no resource {resource!r}: clones are {known}", Exit.NO_OBJECT)
 

@@ -301,7 +301,8 @@ def _attempt(repair: Callable[[], object]) -> str:
 
 def _advise(namespace: str, claim: str, marks: Marks) -> str:
     if marks.copy != STALE:
-        return "Keep `replicas: 0` in the manifest, or go back to one server with `hamgr unreplicate` or `release`"
+        undo = f"`hamgr unreplicate {marks.workload or 'deployment/NAME'} -n {namespace}`"
+        return f"Keep `replicas: 0` in the manifest, or go back to one server with {undo} or `release`"
     return (
         f"Use only {marks.primary_claim or 'the other claim'} in the manifest. If that is lost for good, run "
         f"`hamgr use-disk {claim} --accept-loss -n {namespace}`"
@@ -311,7 +312,7 @@ def _advise(namespace: str, claim: str, marks: Marks) -> str:
 def _list_stray_writes(claims: list[Obj]) -> Iterator[Finding]:
     for claim in claims:
         if (marks := read_marks(claim)).stray_writes:
-            remedy = "delete the claim" if marks.copy == STALE else "run `hamgr reseed` for its instance"
+            remedy = "delete the claim" if marks.copy == STALE else "run hamgr's `reseed` for its instance"
             text = (
                 f"claim {namespace_of(claim)}/{name_of(claim)} may differ from the database by stray writes: "
                 f"{marks.stray_writes}. hamgr does not overwrite it. Save the rows that you need, then {remedy}"

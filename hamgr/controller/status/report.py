@@ -399,7 +399,7 @@ class Reporter:
             if idle:
                 text += (
                     f". Nothing is started, monitored or fenced: {self._leadership.node} leads with hamgr "
-                    f"{__version__}, and no hamgrd can read the file. Upgrade hamgrd, or `hamgr apply` a file for "
+                    f"{__version__}, and no hamgrd can read the file. Upgrade hamgrd, or apply a file for "
                     "this version"
                 )
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)

@@ -227,7 +227,7 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
     if leaf.id in insight.unwarmed and _can_fail_over(leaf, doc, insight):
         node = insight.unwarmed[leaf.id]
-        why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may show the cause"
+        why = insight.not_parked.get(leaf.id) or f"the events of pod {pod_name(leaf.id, node)} may show the cause"
         text = f"{leaf.id} has no ready parked pod on {node}, so a failover takes longer, usually by up to 10 s: {why}"
         yield Lasting(Finding(_NOT_WARM, text, resource=leaf.id, node=node), after_s=PARKING_S)
 

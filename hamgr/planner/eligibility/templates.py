@@ -21,7 +21,7 @@ from hamgr.planner.eligibility.situation import Exclusion, Situation
 from hamgr.scheduler.engine import assign_nodes
 
 _Excluded = Mapping[str, Mapping[str, str]]  # instance: node: why
-_OF_SERVED = " in the template that last served (`hamgr restart` applies the new one)"
+_OF_SERVED = " in the template that last served (hamgr's command `restart` applies the new one)"
 
 
 class Choice(NamedTuple):

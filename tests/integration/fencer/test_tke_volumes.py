@@ -100,7 +100,7 @@ def test_without_the_drivers_attachment_on_its_node_the_pod_is_not_given_up(worl
 
 def test_a_resource_cannot_use_the_volume(world, cache):
     attach(world, cache)
-    with pytest.raises(UnusableVolume, match="only `hamgr protect` takes"):
+    with pytest.raises(UnusableVolume, match="only `protect` takes"):
         resolve_claim(world.kube, "default", "data")
 
 

@@ -44,4 +44,4 @@ def test_a_server_that_an_earlier_release_started_is_reported_while_it_lists_the
         add_directories(server)
         (problem,) = audit_directories(session).problems
     assert "#mysql50#hamgr-saved" in problem
-    assert "`hamgr restart`" in problem
+    assert "`restart` of the set" in problem
