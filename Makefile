@@ -39,7 +39,7 @@ endif
 
 # What tests alone want: Debian's fence agents, etcd's own command line, a browser, a systemd in a container.
 setup-tests:
-	@tools/setup git:git etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
+	@tools/setup git:git make:make etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Two cores carry four tests at a time; more are no faster.
@@ -61,6 +61,7 @@ test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/e2e: all e
 
 test-long: setup-local-examples ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
+	@tools/setup buildah:buildah mmdebstrap:mmdebstrap update-ca-certificates:ca-certificates
 	@tools/setup-servers
 	$(call run_tests,-m long) exit $$failed
 	$(MAKE) test-pythons

@@ -1,4 +1,4 @@
-"""`helm upgrade` from the last release's chart and image, while a protected database serves."""
+"""`helm upgrade` of a release's profile etcd, while a protected database serves."""
 
 import json
 from pathlib import Path

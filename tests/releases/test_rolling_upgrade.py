@@ -8,13 +8,19 @@ from urllib.request import urlopen
 import pytest
 from fixtures import live_cluster
 from fixtures.leader_leases import wait_before_expiry
+from fixtures.long import long_but
 from fixtures.releases import install_release
 
 from hamgr import __version__
 from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.extended(reason="installs a release in a sandbox"),
+    pytest.mark.timeout(600),
+]
 
 METRICS_PORT = 9433
 # No failover of a resource needs these. They serve `protect`, the copy of the cluster file and the doctor.
@@ -27,7 +33,7 @@ NEW_RIGHTS = {
 }
 
 
-@pytest.fixture(params=["06257755", "fc6a1ab8", "afa47005"])
+@pytest.fixture(params=long_but(["06257755", "fc6a1ab8", "afa47005", "cfd6f970"], "cfd6f970"))
 def old(request, tmp_path, monkeypatch):
     monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release(request.param, tmp_path)))
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
@@ -82,6 +88,7 @@ def test_the_database_keeps_running_and_fails_over_afterwards(old):
     assert sorted(denied - NEW_RIGHTS) == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("old", ["fc6a1ab8"], indirect=True)
 def test_new_followers_let_a_crashed_old_leaders_lease_expire(old):
     old.wait(lambda: old.leader() not in ("", old.host()))

@@ -1,0 +1,61 @@
+"""`helm upgrade` of the last release's light profile, while a protected database and a pair serve."""
+
+import pytest
+from fixtures.real_cluster import SYSTEM
+from fixtures.released_cluster import ReleasedCluster, list_missing_fields, read_json_fields
+from hamgr_sandbox.real.tools import CHECKOUT
+
+from hamgr import __version__
+from hamgr.kube.objects import uid_of
+from hamgr.kube.pods import node_of
+
+pytestmark = [pytest.mark.long(reason="installs two releases and crashes nodes"), pytest.mark.timeout(1200)]
+
+RELEASE = "cfd6f970"
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with ReleasedCluster(RELEASE, tmp_path).serving() as made:
+        yield made
+
+
+def list_versions(cluster):
+    return {node.version for node in cluster.status().nodes}
+
+
+def read_what_stays(cluster):
+    pods = map(cluster.find_user, ("db", "pair", "pair-1"))
+    return {
+        "servers": {uid_of(pod): [each["restartCount"] for each in pod["status"]["containerStatuses"]] for pod in pods},
+        "primary": cluster.serving_node(),
+        "fences": [(each.id, each.outcome) for each in cluster.status().fencing],
+        "cluster file": cluster.run_old_plugin("config", "show"),
+    }
+
+
+def test_a_protected_database_and_a_pair_serve_throughout_the_upgrade_and_fail_over_afterwards(cluster):
+    assert __version__ not in list_versions(cluster)
+    before, fields = read_what_stays(cluster), read_json_fields(cluster.run_old_plugin)
+    with cluster.writing_rows("db") as single, cluster.writing_rows("pair") as pair:
+        options = "--reuse-values", "--set=image.repository=hamgr"
+        cluster.helm("upgrade", SYSTEM, "hamgr", str(CHECKOUT / "config/chart"), *options)
+        cluster.kubectl("rollout", "status", SYSTEM, "deployment/hamgr")
+        cluster.until(lambda: list_versions(cluster) == {__version__})
+        cluster.await_whole(1)
+        assert read_what_stays(cluster) == before
+        for plugin in (cluster.run_old_plugin, cluster.run_plugin):
+            assert list_missing_fields(fields, plugin) == []
+        for writer in (single, pair):
+            cluster.await_rows(writer)
+            numbers = [row.number for row in writer.acknowledged()]
+            assert numbers == list(range(numbers[0], numbers[-1] + 1)), "a write failed during the upgrade"
+
+        primary, host = cluster.serving_node(), node_of(cluster.find_user("db"))
+        cluster.sandbox.crash(primary)
+        cluster.until(lambda: cluster.serving_node() not in (None, primary))
+        if host != primary:
+            cluster.sandbox.start(primary)
+            cluster.await_whole(1)
+            cluster.sandbox.crash(host)
+        cluster.until(lambda: node_of(cluster.find_user("db")) != host)
