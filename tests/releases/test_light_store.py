@@ -32,11 +32,12 @@ def light(recording, tmp_path):
 
 
 def test_every_key_keeps_its_value_through_a_write(recording, light):
-    """The keys of running daemons end with their Leases, which are not recorded."""
+    """Except for memberships and answers, which end with their leases."""
     _, rows = json.loads(recording.read_text())
     light.open(is_daemon=False).transact(puts={"added": 1})
     expected = {key: json.loads(text) for key, (text, *_, lease) in rows.items() if not lease} | {"added": 1}
-    assert light.open(is_daemon=False).read().values == expected
+    entries = light.open(is_daemon=False).read().entries
+    assert {key: entry.value for key, entry in entries.items() if not entry.lease} == expected
 
 
 def test_the_records_of_a_fence_and_a_pair_load_and_nothing_is_restarted(light):
