@@ -128,8 +128,8 @@ screenshots: setup-tests ## docs/web-*.png: hamgr web on a sandbox whose databas
 deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/hamgr_VERSION_ARCH.deb
 	@tools/deb $(BIN)/python
 
-image: setup ## the hamgr container image as an OCI archive, build/hamgr-image.tar, without a container engine (IMAGE=REPOSITORY/hamgr:TAG)
-	@$(BIN)/python -m hamgr_sandbox.oci $(or $(IMAGE),localhost/hamgr:$(shell sed -n "s/^appVersion: //p" config/chart/Chart.yaml)) build/hamgr-image.tar
+image: ## the hamgr container image as an OCI archive, build/hamgr-image.tar, without a container engine (IMAGE=REPOSITORY/hamgr:TAG)
+	@tools/image $(or $(IMAGE),localhost/hamgr:$(shell sed -n "s/^appVersion: //p" config/chart/Chart.yaml)) build/hamgr-image.tar
 
 dist: setup ## the wheel, the Helm chart and the image, with checksums, in build/dist
 	rm -rf build/dist build/lib

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import runpy
 import shutil
 import subprocess
@@ -28,7 +29,7 @@ def format_version(seconds: float, local: str) -> str:
 def derive_version() -> str:
     """Return the version of a checkout, a git archive, a source distribution or a plain copy."""
     if (ROOT / ".git").exists() and shutil.which("git"):
-        seconds, commit = run_git("log", "-1", "--format=%ct %h").split()
+        seconds, commit = run_git("log", "-1", "--abbrev=8", "--format=%ct %h").split()
         local = f"{run_git('rev-list', '--count', 'HEAD')}.g{commit}"  # a rebase makes many commits in one second
         if changed := [ROOT / name for name in run_git("diff", "--name-only", "HEAD").splitlines()]:
             edits = [path.stat().st_mtime for path in changed if path.exists()]
@@ -44,6 +45,6 @@ def derive_version() -> str:
 
 
 if __name__ == "__main__":
-    version = derive_version()
+    version = os.environ.get("HAMGR_BUILD_VERSION") or derive_version()  # set for a copy that has no git history
     STAMP.write_text(f'"""Written by setup.py."""\n\nVERSION = "{version}"\n')
     setup(version=version)

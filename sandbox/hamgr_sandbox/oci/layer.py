@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PACKAGE_STATUS = Path("/var/lib/dpkg/status.d")
 
 
 class BuildError(Exception):
@@ -18,11 +19,22 @@ class BuildError(Exception):
 
 def list_programs(packages: Iterable[str]) -> list[str]:
     """Return the paths of the programs of installed Debian packages."""
-    paths = _query_dpkg("--listfiles", *packages).splitlines()
+    paths = query_dpkg("--listfiles", *packages).splitlines()
     return [path for path in paths if re.fullmatch(r"(/usr)?/bin/[^/]+", path) and os.path.exists(path)]
 
 
-def _query_dpkg(*arguments: str) -> str:
+def list_dpkg_names(file: Path) -> set[str]:
+    """dpkg knows some files by their path from before /bin and /lib moved below /usr."""
+    return {str(file), str(file).removeprefix("/usr")}
+
+
+def find_packages(files: Iterable[Path]) -> set[str]:
+    """Return the Debian packages that these files belong to."""
+    names = [name for file in files for name in list_dpkg_names(file)]
+    return set(re.findall(r"^([-+.a-z0-9]+)[:,]", query_dpkg("--search", *names), re.MULTILINE))
+
+
+def query_dpkg(*arguments: str) -> str:
     try:
         return subprocess.run(["dpkg-query", *arguments], capture_output=True, text=True, check=False).stdout
     except FileNotFoundError as error:
@@ -34,6 +46,7 @@ class Layer:
 
     def __init__(self) -> None:
         self._entries: dict[Path, tuple[tarfile.TarInfo, Path | bytes | None]] = {}
+        self._required: set[Path] = set()
 
     def add_programs(self, names: Iterable[str]) -> None:
         """Add installed programs and their shared libraries. Raises BuildError."""
@@ -56,12 +69,10 @@ class Layer:
 
     def add_copyrights(self) -> None:
         """Add the copyright file of each Debian package that the layer has a file of, and its status for scanners."""
-        files = [str(source) for _, source in self._entries.values() if isinstance(source, Path)]
-        # dpkg knows some files by their path from before /bin and /lib moved below /usr.
-        names = [name for file in files if file.startswith("/usr/") for name in (file, file.removeprefix("/usr"))]
-        for package in set(re.findall(r"^([-+.a-z0-9]+)[:,]", _query_dpkg("--search", *names), re.MULTILINE)):
+        files = [source for source in self.list_copies().values() if source.is_relative_to("/usr")]
+        for package in find_packages(files):
             self.add_installed(Path("/usr/share/doc", package, "copyright"))
-            self.add_text(Path("/var/lib/dpkg/status.d", package), _query_dpkg("--status", package))
+            self.add_text(PACKAGE_STATUS / package, query_dpkg("--status", package))
         for name in ("/etc/os-release", "/etc/debian_version"):
             self.add_installed(Path(name))
 
@@ -75,6 +86,7 @@ class Layer:
                 return
         if path.is_file():
             self.add_file(path, path)
+            self._required.add(path)
 
     def add_tree(self, target: Path, source: Path, skip: Collection[str] = ()) -> None:
         """Add the files below `source`, except in directories named in `skip`."""
@@ -91,7 +103,10 @@ class Layer:
         info.size, info.mtime = stat.st_size, int(stat.st_mtime)
 
     def add_text(self, target: Path | str, text: str, mode: int = 0o644) -> None:
-        self._add(Path(target), tarfile.REGTYPE, mode, text.encode()).size = len(text.encode())
+        self.add_bytes(target, text.encode(), mode)
+
+    def add_bytes(self, target: Path | str, data: bytes, mode: int = 0o644) -> None:
+        self._add(Path(target), tarfile.REGTYPE, mode, data).size = len(data)
 
     def add_link(self, path: Path | str, destination: Path | str) -> None:
         self._add(Path(path), tarfile.SYMTYPE, 0o777).linkname = str(destination)
@@ -107,6 +122,21 @@ class Layer:
         info.type, info.mode = kind, mode
         self._entries[path] = info, content
         return info
+
+    def list_copies(self) -> dict[Path, Path]:
+        """Return the source on this machine of each copied file, by its path in the image."""
+        return {target: source for target, (_, source) in self._entries.items() if isinstance(source, Path)}
+
+    def is_required(self, target: Path) -> bool:
+        """Whether a file was asked for by name or as a library, and did not merely come with a directory."""
+        return target in self._required
+
+    def remove_files(self, targets: Collection[Path]) -> None:
+        """Remove files, and the directories that held nothing else."""
+        candidates = {path for target in targets for path in (target, *target.parents)}
+        occupied = {folder for path in self._entries.keys() - candidates for folder in path.parents}
+        for path in candidates - occupied:
+            self._entries.pop(path, None)
 
     def write(self, path: Path) -> None:
         """Write the archive. The same files give the same bytes."""

@@ -13,13 +13,19 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 
+from hamgr import __version__
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.etcd import find_etcd
 from hamgr_sandbox.oci.layer import SEARCH_PATH, BuildError, Layer, list_programs
+from hamgr_sandbox.oci.packaged import read_public_certificates
 from hamgr_sandbox.oci.store import Recipe
 
 _SHELL_PACKAGES = ("bash", "coreutils", "dash", "diffutils", "findutils", "grep", "gzip", "hostname", "procps", "sed")
-_SHELL_TOOLS = ("/bin/sh", "awk", "flock", "getent", "setpriv", "setsid", "tar")
+_SHELL_TOOLS = (
+    "/bin/sh",
+    "/bin/tar",
+    *(f"/usr/bin/{name}" for name in ("awk", "flock", "getent", "setpriv", "setsid")),
+)
 _MARIADB_TOOLS = """
     mariadbd mysqld mariadbd-safe mariadbd-safe-helper mysqld_safe mysqld_safe_helper mariadb mysql mariadb-admin
     mysqladmin mariadb-install-db mariadb-backup mariadb-binlog mariadb-dump mbstream my_print_defaults resolveip socat
@@ -38,6 +44,7 @@ innodb-log-file-size = 32M
 """
 _VENV = Path("/opt/hamgr")
 _UNUSED = re.compile(r"botocore/data/(?!ec2/2016-11-15/|sts/).+/")  # the models of all other AWS services
+_CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 _OLD_RELEASE = "/opt/old-release"
 _PYTHON = Path(sys.base_exec_prefix, "bin", f"python{sysconfig.get_python_version()}")
 
@@ -141,8 +148,8 @@ def _build_hamgr() -> Layer:
     for file in hamgr.files or ():
         if file.name == "LICENSE":
             layer.add_file(info / file.name, Path(file.locate()))
-    for name in ("/etc/ssl/certs/ca-certificates.crt", "/usr/lib/ssl/cert.pem"):  # for alerts to HTTPS webhooks
-        layer.add_installed(Path(name))
+    layer.add_text(_CA_BUNDLE, read_public_certificates())  # for alerts to HTTPS webhooks
+    layer.add_link("/usr/lib/ssl/cert.pem", _CA_BUNDLE)
     for folder in map(Path, ("/usr/share/common-licenses", "/usr/share/zoneinfo")):
         layer.add_tree(folder, folder, skip=("posix", "right"))
     for script in hamgr.entry_points.select(group="console_scripts"):
@@ -189,6 +196,12 @@ _HAMGR = Recipe(
     ("hamgrd",),
     env={"PATH": f"{_VENV}/bin:{SEARCH_PATH}", "PYTHONDONTWRITEBYTECODE": "1"},
     user="65532:65532",
+    labels={
+        "org.opencontainers.image.title": "hamgr",
+        "org.opencontainers.image.description": "Fails databases over when their Kubernetes node dies",
+        "org.opencontainers.image.licenses": "GPL-2.0-or-later",
+        "org.opencontainers.image.version": __version__,
+    },
 )
 RECIPES: Mapping[str, Recipe] = {
     "pause": Recipe((_build_shell,), ("sleep", "infinity")),

@@ -29,13 +29,14 @@ class Recipe:
     command: tuple[str, ...] = ()
     env: Mapping[str, str] = field(default_factory=dict)
     user: str = ""
+    labels: Mapping[str, str] = field(default_factory=dict)
 
 
 class ImageStore:
     """Builds images into a directory. A layer that several images share is built once. Not thread-safe."""
 
-    def __init__(self, directory: Path, *, with_copyrights: bool = False) -> None:
-        self._with_copyrights = with_copyrights
+    def __init__(self, directory: Path, *, finish: Callable[[Layer], None] | None = None) -> None:
+        self._finish = finish
         self._blobs = directory / "blobs" / "sha256"
         self._blobs.mkdir(parents=True, exist_ok=True)
         self._unfinished = directory / "unfinished"
@@ -55,6 +56,7 @@ class ImageStore:
                 "Cmd": recipe.command,
                 "Env": [f"{name}={value}" for name, value in {"PATH": SEARCH_PATH, **recipe.env}.items()],
                 "User": recipe.user,
+                "Labels": dict(recipe.labels),
             },
             "rootfs": {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]},
         }
@@ -64,8 +66,8 @@ class ImageStore:
     def _build_layer(self, make: Callable[[], Layer]) -> Descriptor:
         if make not in self._layers:
             layer = make()
-            if self._with_copyrights:
-                layer.add_copyrights()
+            if self._finish:
+                self._finish(layer)
             layer.write(self._unfinished)
             self._layers[make] = self._commit_blob(_LAYER_TYPE)
         return self._layers[make]
@@ -81,12 +83,14 @@ class ImageStore:
         return {"mediaType": media_type, "digest": digest, "size": size}
 
 
-def write_archive(recipe: Recipe, reference: str, path: Path) -> None:
-    """Write one image, named `reference`, as an OCI archive. Raises BuildError, OSError."""
+def write_archive(
+    recipe: Recipe, reference: str, path: Path, finish: Callable[[Layer], None] = Layer.add_copyrights
+) -> None:
+    """Write the image `reference` as an OCI archive. `finish` edits each layer. Raises BuildError, OSError."""
     with tempfile.TemporaryDirectory(dir=path.parent) as scratch:
         layout = Path(scratch)
         names = {"org.opencontainers.image.ref.name": reference, "io.containerd.image.name": reference}
-        manifest = ImageStore(layout, with_copyrights=True).build(recipe) | {"annotations": names}
+        manifest = ImageStore(layout, finish=finish).build(recipe) | {"annotations": names}
         (layout / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [manifest]}))
         (layout / "oci-layout").write_text(json.dumps({"imageLayoutVersion": "1.0.0"}))
         with tarfile.open(path, "w") as archive:

@@ -1,6 +1,7 @@
 """The Containerfile describes the image that `make image` builds and the tests run."""
 
 import json
+import subprocess
 import tomllib
 from pathlib import Path
 
@@ -15,3 +16,18 @@ def test_python_user_and_entrypoint_agree():
     assert f"ARG PYTHON=python:{oldest}-" in text
     assert f"USER {recipe.user}\nENTRYPOINT {json.dumps(recipe.entrypoint)}" in text
     assert f"nonroot:x:{recipe.user}::/:/bin/sh >> /etc/passwd" in text
+
+
+def test_both_images_have_the_same_labels():
+    text = (ROOT / "Containerfile").read_text()
+    for name, value in (RECIPES["hamgr"].labels | {"org.opencontainers.image.version": "$VERSION"}).items():
+        assert f'{name}="{value}"' in text
+
+
+def test_make_image_names_the_containerfile_on_a_system_without_dpkg(tmp_path):
+    for name in ("bash", "dirname", "make", "sed"):
+        (tmp_path / name).symlink_to(f"/usr/bin/{name}")
+    done = subprocess.run(["make", "image"], cwd=ROOT, env={"PATH": str(tmp_path)}, capture_output=True, text=True)
+    assert done.returncode != 0
+    assert "docker build -f Containerfile --platform" in done.stderr
+    assert "apt-get" not in done.stderr
