@@ -15,6 +15,17 @@ TASK_PAGES = [
     ROOT / f"docs/{name}.md" for name in ("protect", "adopt", "operations", "monitoring", "nodes", "templates")
 ]
 SEPARATOR = "end-of-block\n"
+SET_PASSWORD = "export MYSQL_PWD=change-me\n"
+FILL = "CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY) SELECT seq AS id FROM shop.seq_1_to_100"
+COUNT = "SELECT COUNT(*) FROM shop.orders"
+TAKE_SNAPSHOT = """kubectl create -f - <<END
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata: {name: nightly}
+spec: {source: {persistentVolumeClaimName: mariadb-data}}
+END
+for _ in $(seq 60); do kubectl get volumesnapshot nightly -o yaml | grep 'readyToUse: true' && break; sleep 0.5; done
+"""
 
 
 def run_commands(commands, tmp_path):
@@ -58,16 +69,38 @@ def test_the_task_pages(tmp_path):
             write_output(page, output)
 
 
-def test_the_replication_and_backup_pages(tmp_path):
-    """tests/incidents/test_backup.py checks the restored rows."""
-    replication, backup = ROOT / "docs/replication.md", ROOT / "docs/backup.md"
-    start = 'hamgr sandbox up\neval "$(hamgr sandbox env)"\nexport MYSQL_PWD=change-me\n'
-    set_up, settle, show, switch_over = list_commands(replication)
-    dump, restore = list_commands(backup)
-    output = run_commands([start, set_up, settle, show, dump, restore, settle, switch_over], tmp_path)
+def make_query(service, sql):
+    address = f"$(kubectl get service {service} -o 'jsonpath={{.status.loadBalancer.ingress[0].ip}}')"
+    client = f"mariadb --host={address} --user=root --connect-timeout=2 --skip-column-names"
+    return f"for _ in $(seq 60); do {client} -e 'DO 1' && break; sleep 0.5; done\n{client} -e '{sql}'\n"
+
+
+def test_the_replication_page(tmp_path):
+    """The switchover comes last, so that the rows are counted on the replaced disk."""
+    page = ROOT / "docs/replication.md"
+    start = f'hamgr sandbox up\neval "$(hamgr sandbox env)"\n{SET_PASSWORD}'
+    set_up, settle, show, switch_over, show_claims, *replace_disk = list_commands(page)
+    fill, count = make_query("mariadb-rw", FILL), make_query("mariadb-rw", COUNT)
+    commands = [start, set_up, settle, show, fill, show_claims, *replace_disk, settle, switch_over, count]
+    output = run_commands(commands, tmp_path)
     if SHOULD_WRITE:
-        write_output(replication, output)
-        write_output(backup, output)
+        write_output(page, output)
     assert {"Promoted", "Unpromoted"} <= set(output[show].split())
-    assert "Dump completed" in output[dump]
+    assert re.search(r"n\d +1 +data-mariadb-1", output[show_claims])
     assert "mariadb:1" in output[switch_over]
+    assert output[count] == "100\n"
+
+
+def test_the_backup_page(tmp_path):
+    """The rows are dropped twice: the dump restores them for the snapshot, which restores them again."""
+    page = ROOT / "docs/backup.md"
+    start = f"{list_commands(PAGE)[0]}{SET_PASSWORD}hamgr protect deployment/mariadb --yes\n"
+    dump, load, *restore_disk = list_commands(page)
+    fill, drop, count = (make_query("mariadb", sql) for sql in (FILL, "DROP DATABASE shop", COUNT))
+    why = "hamgr why deployment/mariadb\n"
+    output = run_commands([start, fill, dump, drop, load, TAKE_SNAPSHOT, drop, *restore_disk, count, why], tmp_path)
+    if SHOULD_WRITE:
+        write_output(page, output)
+    assert "Dump completed" in output[dump]
+    assert output[count] == "100\n"
+    assert "Claims: mariadb-restored" in output[why]

@@ -1,20 +1,19 @@
-"""The shell blocks of docs/backup.md, run as written on a whole sandbox."""
+"""The dump and the restore of docs/backup.md, through the Services of a pair."""
 
 from __future__ import annotations
 
-import re
-from pathlib import Path
-
 import pytest
+from fixtures.manual import ROOT, find_block
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
 from hamgr_sandbox.examples import REPLICATED
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(900)]
-ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs/backup.md"
 
 
 def test_a_pair_is_restored_from_its_backup(tmp_path):
-    back_up, restore = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)
+    back_up = find_block(PAGE, "mariadb-dump").replace("service mariadb", "service mariadb-ro")
+    restore = find_block(PAGE, "<backup.sql").replace("service mariadb", "service mariadb-rw")
     with running(SetCluster(tmp_path / "sandbox", REPLICATED)) as stage:
         stage.query("CREATE TABLE demo.orders (id INT PRIMARY KEY) SELECT seq AS id FROM demo.seq_1_to_100")
         try:
