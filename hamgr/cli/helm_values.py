@@ -21,15 +21,16 @@ _YAML_WORDS = ("yes", "no", "on", "off", "true", "false", "null")
 
 def fetch_values(where: Target, workloads: Sequence[Candidate], *, is_new: bool) -> tuple[dict[str, object], str]:
     """Return the values, and the text of a values file with them. Raises CommandError."""
+    file = "values.yaml" if is_new else "more-values.yaml"  # by then, values.yaml also has the user's image and alerts
     with open_as_user(where) as kube:
         if is_new:
             values = suggest_values(kube, workloads)
-            use = "Then pass `-f values.yaml` and your image to Helm, as the README shows."
+            use = f"Then pass `-f {file}` and your image to Helm, as the README shows."
         else:
             install = _require_install(kube)
             values = suggest_values(kube, workloads, read_values(kube, install))
-            use = f"Then, in hamgr's source directory: `{install.format_upgrade('--reuse-values -f values.yaml')}`"
-    lines = ["# Helm values for this cluster. To save them: `kubectl hamgr doctor --values > values.yaml`", f"# {use}"]
+            use = f"Then, in hamgr's source directory: `{install.format_upgrade(f'--reuse-values -f {file}')}`"
+    lines = [f"# Helm values for this cluster. To save them: `kubectl hamgr doctor --values > {file}`", f"# {use}"]
     for each in values:
         lines += (f"# {line}" for line in textwrap.wrap(each.comment, 116, break_on_hyphens=False))
         lines.append(f"{each.key}: {_format_value(each.value)}")

@@ -163,8 +163,9 @@ class Preview:
         if len(found.fitting) < 2:
             text = f"hamgrd needs two nodes, and could run on {f'{found.fitting[0]} only' if found.fitting else 'none'}"
             reasons = some_of([f"{node}: {why}" for node, why in found.refusals.items()])
-            remedy = f" ({reasons}). Correct that, or set the chart's `tolerations` or `resources`"
-            yield Finding("single-hamgrd", text + (remedy if reasons else ". Add a node"))
+            remedy = "Correct that, or set the chart's `tolerations` or `resources`"
+            remedy = f"Bring back {found.awaited}" if found.awaited else remedy
+            yield Finding("single-hamgrd", f"{text} ({reasons}). {remedy}" if reasons else f"{text}. Add a node")
 
     def _rehearse(self, subjects: Sequence[Subject]) -> tuple[Finding, ...]:
         found = rehearse_candidate(self._rehearsal, subjects)

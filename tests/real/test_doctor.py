@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 from fixtures.protected_cluster import ProtectedCluster
+from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.plain_workloads import make_deployment
 from hamgr_sandbox.real.tools import CHECKOUT, find_program
 
@@ -88,6 +89,17 @@ def check_before_install(cluster):
     assert (values["namespaces"], values["replaceAttacher"], values["attacherLease"]) == (["shop"], True, "attacher")
 
 
+def check_with_few_rights(cluster):
+    cluster.paste("kubectl create clusterrole reader --verb=get,list --resource='*.*'")
+    cluster.paste("kubectl create clusterrolebinding reader --clusterrole=reader --serviceaccount=hamgr-system:reader")
+    cluster.paste("kubectl -n shop create rolebinding owner --clusterrole=reader --serviceaccount=hamgr-system:owner")
+    for user, conclusion in (("reader", "hamgr is not installed"), ("owner", "Cannot tell whether hamgr is installed")):
+        with pytest.raises(SandboxError, match=conclusion) as refusal:
+            cluster.run_plugin_as(user, "doctor", "--namespace=shop")
+        print(refusal.value)
+        assert f"{SHOP}: not checked yet" in str(refusal.value)
+
+
 def paste_remedies(cluster):
     report = cluster.paste("kubectl hamgr doctor")
     assert "other.csi.example" in report
@@ -123,6 +135,7 @@ def test_the_doctor_answers_before_the_install_and_its_values_and_commands_work(
     cluster.add_database("shop")
     cluster.paste("kubectl wait pvc/data-other --for=jsonpath={.status.phase}=Bound")
     check_before_install(cluster)
+    check_with_few_rights(cluster)
     cluster.paste("helm install guard config/chart -n ha --create-namespace -f ~/values.yaml --wait")
     cluster.add_database("late")
     paste_remedies(cluster)

@@ -67,7 +67,7 @@ class Doctor:
         facts = self._collect_facts(kube, file)
         results = run_checks(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
         dry_runs = (*self._check_starts(facts, servers.append), *self._rehearse_all(kube, facts))
-        results = _add_dry_runs(results, dry_runs, needs.workload(facts))
+        results = _add_dry_runs(results, dry_runs, needs.workload(facts) or self._explain_backlog(facts))
         if catalog is not None:
             candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
             refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}
@@ -109,6 +109,11 @@ class Doctor:
         survey = take_survey(kube, cache, cib)
         lent = {} if survey.missing_rights else read_workloads(kube, cib)
         return replace(self.view.collect_facts(file, cib, survey), workloads=lent)
+
+    def _explain_backlog(self, facts: Facts) -> str:
+        names = {each.id for each in facts.subjects}
+        due = sum(name not in self.parts.rehearsed for name in names) if len(names) > _MOST_REHEARSED else 0
+        return f"the first dry runs of {due} workloads are still due" if due else ""
 
     def _rehearse_all(self, kube: Kube, facts: Facts) -> Iterator[Finding]:
         subjects = group_by_id(facts.subjects)

@@ -186,7 +186,7 @@ def test_a_hamgr_that_is_down_in_another_namespace_is_not_called_absent_and_keep
     install(world, namespaces=["old"], powerFence="secret/keys")
     code, report, _ = run("doctor")
     assert (code, "installed in namespace ha, but cannot be asked" in report) == (69, True)
-    assert "`helm upgrade guard config/chart -n ha --reuse-values -f values.yaml`" in report
+    assert "`helm upgrade guard config/chart -n ha --reuse-values -f more-values.yaml`" in report
     kept = {"profile": "etcd", "protectOnly": False, "namespaces": ["old", "default"], "powerFence": "secret/keys"}
     assert read_report(run)["values"] | kept == read_report(run)["values"]
     assert "add --hamgr-namespace ha" in run("doctor --hamgr-namespace hamgr-system")[1]
