@@ -17,13 +17,22 @@ from contextlib import closing
 from pathlib import Path
 from statistics import median
 
+from cloud_cluster import wait_for
 from fake_load import CONTROLLER_ARGS, FakeLoad
 from hamgr_sandbox.chart import install_chart, run_plugin
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.layout import REAL, Options
 
+from hamgr.kube.objects import PVC
+
 sys.path.append(str(Path(__file__).parents[1] / "tests"))
 from fixtures.slow_api import SlowApi, Trouble
+
+
+def has_bound_all(sandbox: Sandbox) -> bool:
+    """Kubernetes calls a claim Lost for some seconds if it sees it before its volume."""
+    time.sleep(2)
+    return all(each["status"]["phase"] == "Bound" for each in sandbox.request("get", PVC.collection())["items"])
 
 
 def measure(sandbox: Sandbox, when: str, options: argparse.Namespace) -> None:
@@ -61,6 +70,7 @@ def main() -> None:
                 time.sleep(3)  # pods on a node that the controllers have not seen yet are collected as orphans
                 load.add_pods(500)
                 load.add_databases(range(options.workloads), labels={})
+                wait_for(lambda: has_bound_all(sandbox), "bound claims")
                 values.write_text(run_plugin(sandbox, "doctor", "--values"))
                 measure(sandbox, "before the install", options)
                 install_chart(sandbox, f"--values={values}", "--wait")
