@@ -9,6 +9,8 @@ from fixtures.real_cluster import SYSTEM
 from fixtures.waiting import wait_until
 from hamgr_sandbox.plain_workloads import make_deployment
 
+from hamgr.api.verdict import Verdicts
+
 pytestmark = [pytest.mark.long(reason="reboots a node, and waits 10 s for each notification"), pytest.mark.timeout(600)]
 
 
@@ -51,6 +53,17 @@ def await_message(server, *texts):
     server.posted.clear()
 
 
+def protect_one_on_each_node(cluster):
+    """Otherwise the leader would move to the node without a database."""
+    for name, avoided in zip(("shop", "books"), cluster.sandbox.node_names, strict=True):
+        cluster.kubectl("cordon", avoided)
+        cluster.apply(make_deployment(name))
+        cluster.find_user(f"data-{name}")
+        cluster.kubectl("uncordon", avoided)
+    cluster.kubectl("label", "deployment", "shop", "books", "hamgr.io/protect=true")
+    cluster.until(lambda: [each.answer for _, each in Verdicts(cluster.status()).judge_all()] == ["yes", "yes"])
+
+
 def read_effective(cluster):
     rows = json.loads(cluster.run_plugin("config", "effective", "-o", "json"))
     return {each["name"]: (each["value"], each["origin"]) for each in rows}
@@ -62,14 +75,9 @@ def test_values_alone_notify_of_a_dead_leader_a_lost_label_and_each_all_clear(si
     assert results.startswith("hook: delivered\nchat: delivered\nlog: delivered\nabsent: failed: the Secret absent")
     assert read_effective(cluster)["options.fencing-timeout"] == ("150s", "Helm values")
 
+    protect_one_on_each_node(cluster)
     leader = cluster.status().leader
     (other,) = set(cluster.sandbox.node_names) - {leader}
-    cluster.kubectl("cordon", other)
-    cluster.apply(make_deployment("shop"))
-    cluster.find_user("data-shop")
-    cluster.kubectl("uncordon", other)
-    cluster.run_plugin("protect", "deployment/shop", "--yes")
-    assert cluster.status().leader == leader
     cluster.sandbox.crash(leader)
     await_message(server, f"has failed over from {leader} to {other}", "shop cannot fail over")
     cluster.sandbox.start(leader)
