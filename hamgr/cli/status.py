@@ -84,16 +84,21 @@ def _now(target: Target) -> tuple[StatusDoc, bool]:
     if target.open is None and (doc := quick_look(store_config(target))) is not None:
         return doc, True
     store = open_store(target)
-    until = time.monotonic() + _HANDOVER_S
     try:
-        while True:
-            doc, led = fetch(store)
-            changing = not led or any(finding.code == _NEW_LEADER for finding in doc.found)
-            if not changing or time.monotonic() > until:
-                return doc, led
-            time.sleep(_AGAIN_S)
+        return _fetch_after_handover(store)
     finally:
         store.close()
+
+
+def _fetch_after_handover(store: Store) -> tuple[StatusDoc, bool]:
+    """As `fetch`, but wait out the moment in which one leader hands over to the next."""
+    until = time.monotonic() + _HANDOVER_S
+    while True:
+        doc, led = fetch(store)
+        changing = not led or any(finding.code == _NEW_LEADER for finding in doc.found)
+        if not changing or time.monotonic() > until:
+            return doc, led
+        time.sleep(_AGAIN_S)
 
 
 def fetch(store: Store) -> tuple[StatusDoc, bool]:
@@ -113,7 +118,7 @@ def fetch_checked(store: Store, is_wanted: Callable[[str], bool] = bool, patienc
     """Return the status once the leader has checked the wanted workloads and resources, or after that time."""
     until = time.monotonic() + patience_s
     while True:
-        doc = fetch(store)[0]
+        doc = _fetch_after_handover(store)[0]
         if time.monotonic() > until or not any(f.code == NOT_CHECKED and is_wanted(f.resource) for f in doc.found):
             return doc
         time.sleep(2 * _AGAIN_S)
