@@ -94,6 +94,7 @@ def test_two_nodes_are_destroyed_in_turn_and_the_first_takes_everything_with_it(
             cluster.kubectl("scale", "--namespace=kube-system", "deployment/coredns", "--replicas=3")
         cluster.draw_leader_to(victim)
         cluster.await_hamgr()
+        cluster.run_hamgr("apply", "-f", "-", stdin="cluster: sandbox")  # a leader without a file never hands over
         cluster.until(lambda: cluster.status().leader == victim)
         file = {key: value for key, value in yaml.safe_load(CLUSTER_FILE).items() if key != "nodes"}
         file["constraints"] = [{"location": {"resource": "database", "node": victim, "score": 1000}}]
