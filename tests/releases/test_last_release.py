@@ -53,7 +53,7 @@ def list_breaks(released, today, path):
             yield f"{name} no longer takes ({ast.unparse(node.args)})"
 
 
-@pytest.mark.parametrize("folder", ["hamgr", "agents/hamgr_agents"])
+@pytest.mark.parametrize("folder", ["hamgr", "agents/hamgr_agents", "sandbox/hamgr_sandbox"])
 def test_functions_classes_and_their_arguments_remain(source, folder):
     package, breaks = source / folder, []
     files = sorted(file for file in package.rglob("*.py") if file.stem != "__main__")

@@ -71,7 +71,7 @@ def _play_planted() -> bool:
     return _play("planted", [bug.rule for bug in BUGS], {"PYTHONPATH": _SOURCE.resolve(), "HAMGR_SEEDS": PLANTED_SEED})
 
 
-def main(names: Sequence[str]) -> int:
+def main(names: Sequence[str] = ()) -> int:
     """Return 1 if an audit has missed its bug."""
     plays = {"released": _play_released, "planted": _play_planted}
     if unknown := set(names) - plays.keys():

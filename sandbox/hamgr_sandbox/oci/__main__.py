@@ -22,7 +22,6 @@ def write_release(reference: str, archive: Path, scratch: Path) -> None:
     trusted = [Path(folder) for folder in (sys.prefix, *hamgr.__path__, *hamgr_agents.__path__)]
 
     def finish(layer: Layer) -> None:
-        layer.add_copyrights()
         remove_local_files(layer, checksums, trusted)
         restore_edited_files(layer, checksums, scratch)
         compile_modules(layer)

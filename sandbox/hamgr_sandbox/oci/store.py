@@ -35,8 +35,10 @@ class Recipe:
 class ImageStore:
     """Builds images into a directory. A layer that several images share is built once. Not thread-safe."""
 
-    def __init__(self, directory: Path, *, finish: Callable[[Layer], None] | None = None) -> None:
-        self._finish = finish
+    def __init__(
+        self, directory: Path, *, with_copyrights: bool = False, finish: Callable[[Layer], None] | None = None
+    ) -> None:
+        self._with_copyrights, self._finish = with_copyrights, finish
         self._blobs = directory / "blobs" / "sha256"
         self._blobs.mkdir(parents=True, exist_ok=True)
         self._unfinished = directory / "unfinished"
@@ -66,6 +68,8 @@ class ImageStore:
     def _build_layer(self, make: Callable[[], Layer]) -> Descriptor:
         if make not in self._layers:
             layer = make()
+            if self._with_copyrights:
+                layer.add_copyrights()
             if self._finish:
                 self._finish(layer)
             layer.write(self._unfinished)
@@ -83,14 +87,12 @@ class ImageStore:
         return {"mediaType": media_type, "digest": digest, "size": size}
 
 
-def write_archive(
-    recipe: Recipe, reference: str, path: Path, finish: Callable[[Layer], None] = Layer.add_copyrights
-) -> None:
+def write_archive(recipe: Recipe, reference: str, path: Path, finish: Callable[[Layer], None] | None = None) -> None:
     """Write the image `reference` as an OCI archive. `finish` edits each layer. Raises BuildError, OSError."""
     with tempfile.TemporaryDirectory(dir=path.parent) as scratch:
         layout = Path(scratch)
         names = {"org.opencontainers.image.ref.name": reference, "io.containerd.image.name": reference}
-        manifest = ImageStore(layout, finish=finish).build(recipe) | {"annotations": names}
+        manifest = ImageStore(layout, with_copyrights=True, finish=finish).build(recipe) | {"annotations": names}
         (layout / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [manifest]}))
         (layout / "oci-layout").write_text(json.dumps({"imageLayoutVersion": "1.0.0"}))
         with tarfile.open(path, "w") as archive:

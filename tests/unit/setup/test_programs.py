@@ -61,7 +61,7 @@ def essential_packages() -> set[str]:
 
 def test_setup_installs_every_program_that_is_run():
     listed = installed_by_setup()
-    there = {*listed.values(), *essential_packages()}
+    there = {*listed.values(), *essential_packages(), "apt"}  # set-up itself needs apt
     doubtful = {program: file for program, file in named_programs().items() if program not in listed}
     missing = {program: file for program, file in doubtful.items() if not packages(program) & there}
     assert missing == {}, "add them to tools/setup or to setup-tests in the Makefile, as program:package"
