@@ -11,9 +11,11 @@ from hamgr.cluster.pod_specs import claims_used
 from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, estimate_times, find_overdue_s
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
+from hamgr.kube import attachers
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.objects import Obj, is_terminating, uid_of
+from hamgr.kube.objects import POD, Obj, is_terminating, uid_of
+from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
 
@@ -46,8 +48,19 @@ class DiskTiming:
         begun, at = self._begun.pop(uid_of(attachment), ("", 0.0))
         if begun == operation and (driver := (attachment.get("spec") or {}).get("attacher")):
             state, took_ms = self._parts.cluster_state, round((self._parts.clock() - at) * 1000)
-            if operation == ATTACH or not self._note_hang(driver, attachment_of(attachment).node, at):
+            node = attachment_of(attachment).node
+            if operation == ATTACH or not (self._has_lost_attacher(node) or self._note_hang(driver, node, at)):
                 state.set_storage_samples(add_sample(state.storage_samples, driver, operation, took_ms))
+
+    def _is_lost(self, node: str) -> bool:
+        return self._parts.cluster_state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED)
+
+    def _has_lost_attacher(self, node: str) -> bool:
+        """A detach that has waited for another attacher says nothing about the storage."""
+        if self._cache is None or not self._is_lost(node):
+            return False
+        pods = (*self._cache.list(POD, attachers.NAMESPACE), *self._cache.list_departed(POD))
+        return any(node_of(pod) == node and attachers.is_attacher(pod) for pod in pods)
 
     def _note_hang(self, driver: str, node: str, began: float) -> bool:
         """Return whether a detach has hung. If one after another is overdue on live nodes, the storage is slow."""
@@ -55,7 +68,7 @@ class DiskTiming:
         if now - began < find_overdue_s(state.storage_samples, driver):
             self._slow_at.pop(driver, None)
             return False
-        if state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED):
+        if self._is_lost(node):
             return True
         return began < self._slow_at.setdefault(driver, now)
 

@@ -25,9 +25,10 @@ resources:
 """
 
 
-def serve(more="", driver="d"):
+def serve(more="", driver="d", departed=()):
     pv = {"spec": {"csi": {"driver": driver, "volumeHandle": "h"}}}
     cache = SimpleNamespace(get=lambda *_: None, find_pv=lambda *_: pv, list=lambda *_, **__: [], changes=lambda *_: 0)
+    cache.list_departed = lambda _kind: departed
     return World.serving(FILE + more, cache=cache)
 
 
@@ -158,3 +159,12 @@ def test_an_overdue_detach_is_learned_only_if_it_repeats_on_a_live_node(is_lost,
         move_disk(world, detach_s, 5)
     (times,) = set(world.leader.disks.timing.estimate().values())
     assert times.detach_ms == learned_s * 1000
+
+
+@pytest.mark.parametrize(("attachers_node", "measured"), [("n1", {"attach"}), ("n2", {"attach", "detach"})])
+def test_a_detach_that_waited_for_a_dead_attacher_is_not_measured(attachers_node, measured):
+    spec = {"nodeName": attachers_node, "containers": [{"name": "csi-attacher"}]}
+    world, _ = serve(departed=[{"metadata": {"name": "csi", "namespace": "kube-system"}, "spec": spec}])
+    world.lose("n1")
+    move_disk(world, 8, 1)
+    assert set(world.parts.cluster_state.storage_samples["d"]) == measured
