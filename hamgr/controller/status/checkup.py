@@ -140,7 +140,10 @@ class Checkup:
 
     def _is_due(self, is_failing_over: bool) -> bool:
         """Costly checks are repeated seldom, and not during a failover: they would slow the control thread."""
-        return self._valid_until == -inf or (self._parts.clock() >= self._valid_until and not is_failing_over)
+        if self._valid_until == -inf or self._result is None or self.rehearsals is None:
+            return True
+        is_outdated = self._parts.clock() >= self._valid_until or self._result.facts.survey != self.rehearsals.survey
+        return is_outdated and not is_failing_over
 
 
 def _check(facts: Facts) -> _Result:

@@ -91,9 +91,11 @@ class Rehearsals(Chore):
     def inherit(self, checked: Iterable[str], findings: Iterable[Finding]) -> None:
         """Begin with the last leader's results. It may have died with the very node whose fence they should hold."""
         found: dict[str, list[Finding]] = defaultdict(list)
+        findings = tuple(findings)
         for finding in findings:
             found[finding.resource] += [finding] if finding.code in CODES | IMAGE_CODES else []
         self._results.update({name: tuple(found[name]) for name in checked})
+        self.survey = Survey(may_replace_attacher=all(each.code != "single-attacher" for each in findings))
 
     def follow(self, facts: Facts) -> None:
         """Rehearse these subjects from now on. What is new or has changed comes first, the newest foremost."""

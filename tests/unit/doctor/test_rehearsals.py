@@ -235,3 +235,32 @@ def test_the_image_of_a_replacement_is_pulled_at_once_on_its_node(world):
     world.start().add_own_pod("db-2", "n2", {"phase": "Pending"})
     world.images.pull_for_replacements([world.cache.find(POD, "db-2")])
     assert answer_pulls(world) == ["n2"]
+
+
+def start_with_single_attacher(*denied):
+    made = CheckedWorld()
+    made.kube.denied = set(denied)
+    spec = {"containers": [{"name": "csi-attacher", "args": ["--leader-election"]}]}
+    made.add_pod("csi", "n1", spec, namespace="kube-system", ownerReferences=[{"kind": "ReplicaSet", "name": "csi"}])
+    return made.start()
+
+
+def warns_of_attacher(status):
+    return any(each.code == "attacher-dies-with-node" for each in status.found)
+
+
+@pytest.mark.parametrize("denied", [[], [("delete", "pods")]], ids=["replaceable", "without the right"])
+def test_a_leader_warns_of_the_attacher_only_if_it_or_the_last_leader_found_the_right_missing(denied):
+    world = start_with_single_attacher(*denied)
+    assert not warns_of_attacher(world.publish())
+    assert warns_of_attacher(world.settle()) == bool(denied)
+    world.lead()
+    assert warns_of_attacher(world.publish()) == bool(denied)
+
+
+def test_a_change_of_rights_repeats_even_costly_checks_at_once():
+    world = start_with_single_attacher(("delete", "pods"))
+    draft = world.publish().with_findings(())
+    world.checkup._valid_until = world.time + 60
+    world.checkup.rehearsals.run_once()
+    assert warns_of_attacher(world.checkup.prepare(is_failing_over=False)(draft))
