@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hamgr.api.codes import NO
-from hamgr.api.status import CRITICAL, Finding, some_of
-from hamgr.api.verdict import is_obstacle, judge
+from hamgr.api.status import CRITICAL, Finding, StatusDoc, some_of
+from hamgr.api.verdict import Verdicts, is_obstacle, judge
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -25,6 +25,14 @@ def find_roots(findings: Sequence[Finding]) -> dict[str, Finding]:
     return {
         each.node: each for code in reversed(_NODE_FAILURES) for each in findings if each.code == code and each.node
     }
+
+
+def select_current(status: StatusDoc) -> list[Finding]:
+    """Return the findings without a failed node's effects on the failover after one that is under way."""
+    down = {each.resource for each in status.found if each.code == "workload-down"}
+    verdicts = Verdicts(status)
+    reasons = {each.id: verdicts.judge_workload(each).reasons for each in status.protected if each.id in down}
+    return [each for each in status.found if not each.cause or each in reasons.get(each.resource, (each,))]
 
 
 def merge_by_cause(findings: Sequence[Finding]) -> list[Finding]:

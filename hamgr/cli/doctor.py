@@ -119,7 +119,9 @@ def _examine_alone(where: Target, absence: Absence, *, with_dry_runs: bool) -> _
         diagnosis = preview.diagnose(with_dry_runs=with_dry_runs)
     conclusion = f"{absence}."
     if preview.blindness:
-        conclusion = f"There may be workloads that you cannot see.\n{conclusion}"
+        conclusion = (
+            f"There may be workloads that you cannot see. Ask a cluster administrator to run this.\n{conclusion}"
+        )
     elif not diagnosis.candidates:
         conclusion = f"Found no workload with a ReadWriteOnce disk to protect.\n{conclusion}"
     condition = "if it ran with the suggested values and its default fencing"

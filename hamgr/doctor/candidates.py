@@ -18,6 +18,7 @@ from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD
 from hamgr.kube.pods import node_of
+from hamgr.protection.advice import advise
 from hamgr.protection.replacement import report_destinations
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, Workload, parse_reference
 
@@ -44,7 +45,10 @@ def judge_candidates(
     candidates = []
     for workload, (_, own), rehearsed in zip(workloads, checked, dry_runs, strict=False):
         obstacles = (each for each in (*own, *shared) if each.resource in ("", workload.id) and is_obstacle(each))
-        candidates.append(Candidate(workload.id, (*dict.fromkeys(obstacles), *rehearsed), _list_nodes(workload)))
+        risks = (each for each in advise(workload) if each.code == "rolling-update")
+        found = (*dict.fromkeys(obstacles), *rehearsed, *risks)
+        basic = tuple(each for each in found if each.code == "unfenceable")  # no other remedy helps before this one
+        candidates.append(Candidate(workload.id, basic or found, _list_nodes(workload)))
     beyond = Finding(NOT_CHECKED, f"only the first {most} are checked; `protect --dry-run` checks any other")
     return (*candidates, *(Candidate(each.id, (beyond,)) for each in workloads[len(checked) :]))
 

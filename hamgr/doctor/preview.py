@@ -144,7 +144,9 @@ class Preview:
         if self.blindness:
             return [self._check_version(), CheckResult("nodes, disks and workloads", (), self.blindness), _NEEDS_HAMGRD]
         nodes = CheckResult("two nodes for hamgrd", tuple(self._check_room_for_daemons()))
-        return [self._check_version(), nodes, *run_checks(facts, SURROUNDINGS), _NEEDS_HAMGRD]
+        attacher, *others = run_checks(facts, SURROUNDINGS)
+        attacher = replace(attacher, name=f"{attacher.name}, with the suggested values")
+        return [self._check_version(), nodes, attacher, *others, _NEEDS_HAMGRD]
 
     def _check_version(self) -> CheckResult:
         name = "Kubernetes version"

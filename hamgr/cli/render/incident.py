@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from typing import NamedTuple
 
-from hamgr.api.causes import merge_by_cause
+from hamgr.api.causes import merge_by_cause, select_current
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import StatusDoc
 from hamgr.cib.text import escape_controls
@@ -150,7 +150,7 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     resources = {outage.resource for outage in incident.outages}
     about = [
         finding
-        for finding in doc.found
+        for finding in select_current(doc)
         if finding.node in incident.nodes or finding.resource in resources or not (finding.node or finding.resource)
     ]
     if about:

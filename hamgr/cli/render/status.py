@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from hamgr.api.causes import merge_by_cause
+from hamgr.api.causes import merge_by_cause, select_current
 from hamgr.api.status import (
     CRITICAL,
     MOST_OF_A_KIND,
@@ -62,7 +62,10 @@ def render_status(
     most = len(doc.fencing) if full else _FENCES_SHOWN
     notices = doc.notices if full else shorten(doc.notices, _OF_A_KIND)
     sections: list[tuple[str, Iterable[str | Line]]] = [
-        ("Warnings:", map(_finding, doc.found if full else shorten(merge_by_cause(doc.found), MOST_OF_A_KIND))),
+        (
+            "Warnings:",
+            map(_finding, doc.found if full else shorten(merge_by_cause(select_current(doc)), MOST_OF_A_KIND)),
+        ),
         ("Pending Fencing Actions:", _fences(pending, len(pending), zone)),
         ("Failed Fencing Actions:", _fences(failed, most, zone)),
         ("Failed Resource Actions:", (_failed_action(entry, zone) for entry in doc.failed)),
@@ -103,7 +106,10 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     """crm_mon -s: a line for a monitoring system, with its exit code (0 fine, 1 warning, 2 critical)."""
     code = verdict(doc.found)
     if code:
-        return f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(merge_by_cause(doc.found))))}", code
+        return (
+            f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(merge_by_cause(select_current(doc)))))}",
+            code,
+        )
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
     standby = sum(node.online and node.standby for node in doc.nodes)
     spare = f"{standby} standby node{_plural(standby)}, " if standby else ""

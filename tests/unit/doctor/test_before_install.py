@@ -246,3 +246,15 @@ def test_the_doctor_assumes_the_version_and_the_requests_of_the_chart():
     chart, values = (yaml.safe_load((CHART / name).read_text()) for name in ("Chart.yaml", "values.yaml"))
     assert chart["kubeVersion"] == ">={}.{}.0-0".format(*OLDEST_KUBERNETES)
     assert values["resources"]["requests"] == DAEMON_SPEC["containers"][0]["resources"]["requests"]
+
+
+def test_the_doctor_warns_of_a_rolling_update_before_the_install(world, run):
+    world.labelled.change(DEPLOYMENT, "db", spec={"strategy": {"type": "RollingUpdate"}})
+    verdict = read_report(run)["candidates"][DB]
+    assert (verdict["answer"], [each["code"] for each in verdict["notices"]]) == ("yes", ["rolling-update"])
+
+
+def test_the_doctor_advises_no_rights_for_a_disk_that_cannot_move(world, run):
+    add_deployment(world, "kube-system", local={"path": "/data"})
+    verdict = read_report(run)["candidates"]["kube-system/deployment/web"]
+    assert [each["code"] for each in verdict["reasons"]] == ["unfenceable"]

@@ -67,3 +67,15 @@ def test_the_same_obstacle_of_several_workloads_gives_one_warning():
 def test_both_tables_of_the_web_page_mark_an_obstacle_like_an_outage(code, badge):
     status = StatusDoc("a", protected=(WorkloadStatus("db"),), findings=(Finding(code, "", resource="db"),))
     assert render_page(status).count(f'class="cell {badge}') == 2
+
+
+@pytest.mark.parametrize(("pod_node", "is_stuck"), [("n1", False), ("n3", True)])
+def test_the_warning_does_not_deny_a_failover_that_is_under_way(pod_node, is_stuck):
+    found = (
+        OFFLINE,
+        Finding("workload-down", "db is down", resource="db", node="n3" if is_stuck else "n2"),
+        Finding("no-second-node", "db needs n2", resource="db", node=pod_node, cause="n2"),
+    )
+    status = StatusDoc("a", protected=(WorkloadStatus("db", pods={"db-2": pod_node}),), findings=found)
+    for text in (render_status(status), render_oneline(status)[0], render_page(status)):
+        assert ("db cannot fail over" in text) == is_stuck
