@@ -360,7 +360,7 @@ class StatusDoc:
     protected: tuple[WorkloadStatus, ...] = ()
     zones: tuple[ZoneStatus, ...] = ()  # empty unless the nodes are in several
     refresh_s: int = REFRESH_S  # how often the leader rewrites it unchanged; OLD_S grows with that
-    presets: Mapping[str, Any] = field(default_factory=dict)  # the leader's, without secrets
+    presets: Mapping[str, object] = field(default_factory=dict)  # the leader's, without secrets
 
     @property
     def found(self) -> tuple[Finding, ...]:
