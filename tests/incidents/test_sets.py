@@ -426,6 +426,19 @@ def _give_empty_disk(stage: SetCluster, claim: str) -> None:
     stage.request("post", PVC.collection(NAMESPACE), {"metadata": {"name": claim}, "spec": spec})
 
 
+def _accept_loss_as_advised(stage: SetCluster) -> None:
+    """With `sync_relay_log: false`, a replica that has restarted cannot prove that it has every acknowledged write."""
+    commands: list[str] = []
+
+    def find_advice() -> list[str]:
+        commands[:] = re.findall(r"`hamgr (switchover [^`]* --accept-loss)`", " ".join(stage.status().warnings))
+        return commands
+
+    stage.wait(lambda: sum(map(is_ready, stage.pods())) == 2 and find_advice(), PATIENCE_S, "the advice")
+    assert not stage.pods("hamgr.io/role=active")
+    stage.order(*commands[0].split(), "--yes")
+
+
 def _disk_replaced(*, master: bool) -> Callable[[SetCluster], None]:
     """While all is stopped an instance gets an empty disk. It starts together with the one that has the data."""
 
@@ -434,6 +447,8 @@ def _disk_replaced(*, master: bool) -> Callable[[SetCluster], None]:
         stage.order("disable", "mariadb-set")
         _give_empty_disk(stage, name)
         stage.order("enable", "mariadb-set")
+        if master:
+            _accept_loss_as_advised(stage)
         stage.wait(lambda: stage.quiet() and len(stage.replicas()) == 1, PATIENCE_S, "both to run")
         assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]
 
@@ -495,7 +510,7 @@ PAIR = (
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
     Incident("the set's record is lost while all is stopped", _record_lost, "etcd had no record"),
     Incident("an empty disk for the replica while all is stopped", _disk_replaced(master=False), stays=True),
-    Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True), stays=False),
+    Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True)),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("replica's disk hangs when the master's node is drained", _hung_replica(crash=False), stays=True),
