@@ -427,15 +427,11 @@ def _give_empty_disk(stage: SetCluster, claim: str) -> None:
 
 
 def _accept_loss_as_advised(stage: SetCluster) -> None:
-    """With `sync_relay_log: false`, a replica that has restarted cannot prove that it has every acknowledged write.
-
-    The advice names that replica until the empty disk has its copy, and then the instance on that disk.
-    """
+    """With `sync_relay_log: false`, a replica that has restarted cannot prove that it has every acknowledged write."""
     commands: list[str] = []
 
     def find_advice() -> list[str]:
-        texts = " ".join(text for text in stage.status().warnings if "its claim has another disk" in text)
-        commands[:] = re.findall(r"`hamgr (switchover [^`]* --accept-loss)`", texts)
+        commands[:] = re.findall(r"`hamgr (switchover [^`]* --accept-loss)`", " ".join(stage.status().warnings))
         return commands
 
     stage.wait(lambda: sum(map(is_ready, stage.pods())) == 2 and find_advice(), PATIENCE_S, "the advice")
@@ -514,7 +510,7 @@ PAIR = (
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
     Incident("the set's record is lost while all is stopped", _record_lost, "etcd had no record"),
     Incident("an empty disk for the replica while all is stopped", _disk_replaced(master=False), stays=True),
-    Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True), stays=True),
+    Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True)),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("replica's disk hangs when the master's node is drained", _hung_replica(crash=False), stays=True),

@@ -74,6 +74,14 @@ class Refused(Exception):
         self.better, self.has_more = better, has_more
 
 
+class _Restarted(NotYet):
+    """A replica may have lost the end of its relay log. heard: what it still has, which is sound."""
+
+    def __init__(self, heard: Heard) -> None:
+        super().__init__("it was restarted with an unsynced relay log, and may have lost writes that it acknowledged")
+        self.heard = heard
+
+
 class SetBack(Refused):
     """The master lacks what it has had."""
 
@@ -503,10 +511,15 @@ def _succeed(
         if not accepted_by:
             raise NotYet(f"{error}, so hamgr waits for the master's disk. {IF_LOST}: {group.loss_order}") from error
         heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error), apart=True)
+        found[group.me] = error
+    # A restarted replica proves nothing, but an accepted loss must not exceed what the best of them lacks.
+    restarted = {number: each.heard for number, each in found.items() if accepted_by and isinstance(each, _Restarted)}
+    heard |= restarted
+    doubted = replace(record, alone=record.alone or "a replica's relay log was not synced") if restarted else record
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
     former = {_FORMER: _former_master(group.record())} if record.master == _FORMER else {}
-    judged = judge(record, group.me, heard, missing | former, accepted_by, group.loss_order)
+    judged = judge(doubted, group.me, heard, missing | former, accepted_by, group.loss_order)
     if not isinstance(judged, Promote):
         raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     if not accepted_by:
@@ -617,7 +630,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     if number in record.armed and not record.is_guess and (why := why_position_is_unreliable(record, seen)):
         raise NotYet(seen.why_no_copy(had_filter=True) if number in record.incomplete else why)
     if number in record.armed and not record.is_guess and may_have_lost_relay_log(group, record, number, seen):
-        raise NotYet("it was restarted with an unsynced relay log, and may have lost writes that it acknowledged")
+        raise _Restarted(_as_heard(group, record, number, seen, unapplied))
     return _as_heard(group, record, number, seen, unapplied)
 
 

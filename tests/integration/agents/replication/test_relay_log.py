@@ -10,6 +10,7 @@ from fixtures.databases import Database, needs_mariadb, stop_all, write
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import drift
+from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.steps import NotYet
 
 pytestmark = needs_mariadb
@@ -96,6 +97,27 @@ def test_a_restarted_replica_is_trusted_only_if_it_had_resumed_syncing(databases
             made.promote(1)
     assert made.promote(1, accepted_by="" if resumed else "root").has_all == resumed
     assert replica.ids() == set(ROWS)
+
+
+def test_an_accepted_loss_goes_to_the_restarted_replica_that_has_more(databases):
+    made = started(databases, 3)
+    primary, behind, ahead = made.databases
+    set_syncing(made, False)
+    wait_until(lambda: made.settle() or 2 in made.record.unsynced)
+    behind.kill()
+    write(primary, ROWS)
+    wait_until(lambda: ahead.ids() == set(ROWS))
+    stop_all(made.databases)
+    made.gone = {0}
+    for replica in (behind, ahead):
+        replica.start()
+    with pytest.raises(NotYet, match="restarted with an unsynced relay log"):
+        made.promote(2)
+    with pytest.raises(Refused) as refused:
+        made.promote(1, accepted_by="root")
+    assert (refused.value.better, refused.value.has_more) == (2, True)
+    assert not made.promote(2, accepted_by="root").has_all
+    assert ahead.ids() == set(ROWS)
 
 
 def test_the_backlog_counts_what_the_replica_has_not_received(databases):
