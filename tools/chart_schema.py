@@ -3,10 +3,12 @@
 Helm refuses what breaks the schema, and values files of earlier releases must still install. So only types that never
 worked are refused here. templates/_values.tpl warns of unknown keys, and applies these keywords:
 
-    x-pattern, x-expected   A single value must match the pattern; the error says what is expected.
-    x-kind                  A value of another kind (map or slice) is ignored with a warning.
+    x-kind                  A value of another kind (map or slice) is ignored, with a warning in the notes.
     x-required              So is a map that has no key of one of these lists.
-    x-strict                Here and below, both are errors, because ignoring the value would weaken fencing.
+    x-pattern, x-expected   A value that does not match is ignored. The notes and the status say what is expected.
+    x-exclusive             So is a map that has both of these keys, and an entry of a list that repeats an id.
+    x-strict                Here and below, all of these are errors: the value has never worked, or ignoring it would
+                            weaken fencing.
     x-flag                  The text "false" counts as true, which gets a warning.
 
 With `--check` nothing is written, and exit code 1 says that a file is out of date.
@@ -173,6 +175,7 @@ _ALERT = {
     "recipients": sequence("Each gets its own call.", plain("An address, or a mapping.", properties=_RECIPIENT)),
     **_ALERT_SETS,
 }
+_ALERT_KINDS = ["webhook", "path"]
 _PULL_SECRET = plain("A Secret's name, or {name: NAME}.", properties={"name": plain("The Secret's name.")})
 _IMAGE = {
     "repository": scalar("The image's name with its registry."),
@@ -220,14 +223,17 @@ VALUES = {
     "options": mapping(
         "Cluster options. A cluster file overrides each.", {name: describe_option(CLUSTER[name]) for name in OPTIONS}
     ),
-    "alerts": sequence("Who is notified.", mapping("A webhook or a program.", _ALERT, ["id"], ["webhook", "path"])),
+    "alerts": sequence(
+        "Who is notified.",
+        mapping("A webhook or a program.", _ALERT, ["id"], _ALERT_KINDS) | {"x-exclusive": _ALERT_KINDS},
+    ),
     "caSecret": matching(_NAME, "a Secret's name", "A Secret in hamgr's namespace with ca.crt, which webhooks trust."),
     "alertPrograms": matching(_NAME, "a ConfigMap's name", "A ConfigMap in hamgr's namespace with alerts' programs."),
     "serviceAccount": mapping("The ServiceAccount hamgrd.", {"annotations": mapping("Its annotations.")}),
     "imagePullSecrets": sequence("Secrets for pulling the images of all the chart's pods.", _PULL_SECRET),
     "image": typed("object", "hamgr's image.", properties=_IMAGE),
     "etcd": typed("object", "For profile etcd: the store.", properties=_ETCD),
-    "settings": typed("object", "More settings for hamgrd.yaml.", properties=describe_settings(Settings)),
+    "settings": typed("object", "More settings for hamgrd.yaml.", properties=describe_settings(Settings)) | _STRICT,
     "lookAtDisks": flag("For profile etcd: lets hamgrd find disks that are full or read-only."),
     "nodeBootId": flag("For nodes that are containers: mounts the node's boot id file."),
     "nodeSelector": typed("object", "Labels of the nodes on which hamgrd runs."),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
@@ -16,6 +17,7 @@ from hamgr.masking import hide_url_tokens
 
 FILE = "presets.yaml"
 _SECTIONS: Mapping[str, type] = {"options": dict, "fencing": dict, "alerts": list}
+_IGNORED = "ignored"  # the section in which the chart lists the values that it has left out, with the reason for each
 _LEVEL_KEYS = ("levels", "devices", "topology")  # valid only together: half of a level's devices prove nothing
 _MANUAL = "Unless the cluster file sets levels, every fence waits for an operator"
 
@@ -60,7 +62,10 @@ class _Reader:
         self._fence_levels = fence_levels
 
     def add_section(self, name: str, value: Any) -> None:
-        if name not in _SECTIONS:
+        if name == _IGNORED and isinstance(value, dict):
+            for path, problem in value.items():
+                self._complain(re.split(r"[.\[]", str(path))[0], f"{path}: it {problem}")
+        elif name not in _SECTIONS:
             self._complain(name, f"{name}: there is no such key{instead(name, _SECTIONS)}")
         elif name == "fencing":
             self._add_fencing(value)

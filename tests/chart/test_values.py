@@ -112,22 +112,49 @@ def test_values_that_have_no_effect_still_install_and_are_named(values, named):
 
 
 @pytest.mark.parametrize(
+    ("values", "valid_part", "named"),
+    [
+        ("fencing: {timeout: soon, wait: 5s}", "fencing: {wait: 5s}", "fencing.timeout"),
+        ("fencing: {max-fences: 0}", "{}", "fencing.max-fences"),
+        ("fencing: {drivers: [a b, c.d]}", "fencing: {drivers: [c.d]}", "fencing.drivers[0]"),
+        ("options: {workload-recovery: never}", "{}", "options.workload-recovery"),
+        (
+            "{fencing: {timeout: 9s}, options: {fencing-timeout: 8s}}",
+            "fencing: {timeout: 9s}",
+            "options.fencing-timeout",
+        ),
+        ("alerts: [{id: a, webhook: example.com/T0KEN}]", "{}", "alerts[0].webhook"),
+        ("alerts: [{id: a, path: a, select: [all]}]", "alerts: [{id: a, path: a}]", "alerts[0].select[0]"),
+        ("alerts: [{id: a, path: a}, {id: a, path: b}]", "alerts: [{id: a, path: a}]", "alerts[1]"),
+        ("alerts: [{id: a, path: a, webhook: 'https://example.com/T0KEN'}]", "{}", "alerts[0]"),
+        ("caSecret: My CA", "{}", "caSecret"),
+    ],
+)
+def test_an_invalid_value_that_earlier_charts_ignored_is_named_by_the_notes_and_the_status(values, valid_part, named):
+    objects, warnings = render(values)
+    presets = find_presets(objects)
+    ((problem,),) = presets.problems.values()
+    assert (warnings, problem.partition(": it must ")[0]) == ([named], named)
+    assert named.startswith(*presets.problems)
+    assert presets.section == find_presets(render(valid_part)[0]).section
+    assert "T0KEN" not in str(objects)
+    assert ("Secret", "hamgr-alert-urls") not in objects
+
+
+@pytest.mark.parametrize(
     ("values", "error"),
     [
-        ("fencing: {timeout: soon}", "fencing.timeout must be a duration"),
-        ("fencing: {max-fences: 0}", "fencing.max-fences must be a whole number above zero"),
         ("fencing: {levels: [volum]}", "choose from volume, node, manual"),
         ("fencing: {levels: [watchdog]}", "fencing has no level"),
         ("fencing: {levels: {node: true}}", "fencing.levels must be a list"),
+        ("fencing: {levels: [{level: volume, timeout: soon}]}", "fencing.levels[0].timeout must be a duration"),
         ("fencing: {levels: [[pdu]]}", "names the device pdu"),
         ("fencing: {devices: [{id: pdu}]}", "fencing.devices[0] needs the key agent"),
-        ("options: {workload-recovery: never}", "must be one of move, report"),
-        ("alerts: [{id: a, webhook: example.com}]", "alerts[0].webhook must be a URL"),
-        ("alerts: [{id: a, path: a}, {id: a, path: b}]", "two entries with the id a"),
+        ("fencing: {devices: [{id: a, agent: cloud}, {id: a, agent: cloud}]}", "fencing.devices[1] must have an id"),
         ("settings: {times: {settle: long}}", "settings.times.settle must be a duration"),
         ("namespaces: shop", "want array"),
     ],
 )
-def test_an_invalid_value_is_refused_by_its_name(values, error):
+def test_a_value_that_never_worked_or_would_weaken_fencing_is_refused_by_its_name(values, error):
     with pytest.raises(helm.HelmError, match=re.escape(error)):
         render(values)

@@ -1,20 +1,19 @@
 {{/*
 What the values fencing, options and alerts become, as JSON:
-  file     hamgrd's presets.yaml
+  file     hamgrd's presets.yaml. Its section `ignored` has the invalid values, so that the status names them too
   urls     the webhooks' URLs by alert, which go into a Secret because they hold tokens
   sources  what to mount in /etc/hamgr. All is optional: without it hamgrd still starts, and its status names the alert
   secrets  the Secrets of fence devices, which hamgrd reads through the API
 */}}
 {{- define "hamgr.presets" -}}
-{{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
+{{- $checked := include "hamgr.checkedValues" . | fromJson }}
+{{- $values := $checked.value }}
 {{- $fencing := $values.fencing | default dict }}
 {{- $options := $values.options | default dict }}
 {{- with $fencing.timeout }}
-  {{- if hasKey $options "fencing-timeout" }}{{ fail "fencing.timeout and options.fencing-timeout mean the same: remove one" }}{{ end }}
+  {{- if hasKey $options "fencing-timeout" }}{{ $_ := set $checked.invalid "options.fencing-timeout" "must not be set beside fencing.timeout, which means the same" }}{{ end }}
   {{- $_ := set $options "fencing-timeout" . }}
 {{- end }}
-{{- include "hamgr.checkIds" (list "alerts" $values.alerts) }}
-{{- include "hamgr.checkIds" (list "fencing.devices" $fencing.devices) }}
 {{- include "hamgr.checkLevels" (list . $fencing) }}
 
 {{- $secrets := list }}
@@ -29,7 +28,6 @@ What the values fencing, options and alerts become, as JSON:
 {{- range $values.alerts }}
   {{- $id := toString .id }}
   {{- $program := toString (.path | default "") }}
-  {{- if and .webhook $program }}{{ fail (printf "alert %s has both webhook and path: remove one" $id) }}{{ end }}
   {{- if regexMatch "^[a-z0-9]+://[^/]" (.webhook | default "") }}
     {{- $_ := set $urls $id .webhook }}
     {{- $_ := set . "webhook" (printf "secret/%s-alert-urls/%s" $.Release.Name $id) }}
@@ -50,19 +48,10 @@ What the values fencing, options and alerts become, as JSON:
 {{- end }}
 
 {{- $file := dict }}
-{{- range $key, $value := dict "options" $options "fencing" (omit $fencing "timeout") "alerts" $values.alerts }}
+{{- range $key, $value := dict "options" $options "fencing" (omit $fencing "timeout") "alerts" $values.alerts "ignored" $checked.invalid }}
   {{- if $value }}{{ $_ := set $file $key $value }}{{ end }}
 {{- end }}
 {{- dict "file" $file "urls" $urls "sources" (uniq $sources) "secrets" (uniq $secrets) | toJson }}
-{{- end }}
-
-{{/* Fails if two entries have one id. Arguments: the value's name, and its entries. */}}
-{{- define "hamgr.checkIds" -}}
-{{- $ids := list }}
-{{- range last . }}
-  {{- if has .id $ids }}{{ fail (printf "%s has two entries with the id %v" (first $) .id) }}{{ end }}
-  {{- $ids = append $ids .id }}
-{{- end }}
 {{- end }}
 
 {{/* Fails for a fencing level or device that does not exist. Arguments: the root context, and the value fencing. */}}

@@ -3,26 +3,30 @@
 {{ kindIs "float64" . | ternary (toJson .) (toString .) }}
 {{- end }}
 
-{{/* As JSON: `value`, the values without what is ignored, and `warnings` about that. Fails for an invalid value. */}}
+{{/*
+As JSON: `value`, the values without what is ignored; `warnings` about keys and shapes that the chart does not know; and
+`invalid`, what is wrong with each other ignored value, by its path. Fails for a mistake in an x-strict value.
+*/}}
 {{- define "hamgr.checkedValues" -}}
 {{- if not .checkedValues }}
 {{- $schema := .Files.Get "files/values.schema.json" | fromJson }}
-{{- $call := dict "value" (toJson .Values | fromJson) "schema" $schema "path" "" "notes" dict }}
+{{- $call := dict "value" (toJson .Values | fromJson) "schema" $schema "path" "" "notes" dict "invalid" dict }}
 {{- include "hamgr.checkValue" $call }}
-{{- $_ := dict "value" $call.value "warnings" (keys $call.notes | sortAlpha) | toJson | set . "checkedValues" }}
+{{- $_ := dict "value" $call.value "warnings" (keys $call.notes | sortAlpha) "invalid" $call.invalid | toJson | set . "checkedValues" }}
 {{- end }}
 {{- .checkedValues }}
 {{- end }}
 
 {{/*
 Compares .value with .schema, whose keywords tools/chart_schema.py explains. Cleans .value, or sets .isIgnored, and adds
-warnings to the keys of .notes. No message shows a value, which may hold a token.
+to .notes and .invalid. No message shows a value, which may hold a token.
 */}}
 {{- define "hamgr.checkValue" -}}
 {{- $kind := get .schema "x-kind" }}
 {{- $pattern := get .schema "x-pattern" }}
-{{- $shared := dict "isStrict" (or .isStrict (get .schema "x-strict")) }}
+{{- $isStrict := or .isStrict (get .schema "x-strict") }}
 {{- $problem := "" }}
+{{- $isInvalid := false }}
 {{- if and (eq $kind "slice") (kindIs "string" .value) .value }}{{ $_ := set . "value" (list .value) }}{{ end }}
 {{- if or (and $kind (empty .value) (ne (toJson .value) "false")) (and $pattern (has (toJson .value) (list "null" `""`))) }}
   {{- $_ := set . "isIgnored" true }}
@@ -30,7 +34,7 @@ warnings to the keys of .notes. No message shows a value, which may hold a token
   {{- $problem = printf "must be a %s" (eq $kind "map" | ternary "mapping" "list") }}
 {{- else if and $pattern (not (regexMatch $pattern (include "hamgr.text" .value))) }}
   {{- $problem = printf "must be %s" (get .schema "x-expected") }}
-  {{- if not (or (kindIs "map" .value) (kindIs "slice" .value)) }}{{ fail (printf "%s %s" .path $problem) }}{{ end }}
+  {{- $isInvalid = true }}
 {{- else if and (get .schema "x-flag") (eq (toJson .value) `"false"`) }}
   {{- $_ := set .notes (printf "%s is the text \"false\", which counts as true. Remove the quotes." .path) true }}
 {{- else if and (kindIs "map" .value) .schema.properties }}
@@ -38,7 +42,7 @@ warnings to the keys of .notes. No message shows a value, which may hold a token
     {{- $path := printf "%s.%s" $.path $key | trimPrefix "." }}
     {{- /* hamgrd also reads its settings with underscores. */}}
     {{- with get $.schema.properties (hasPrefix "settings." $path | ternary (replace "_" "-" $key) $key) }}
-      {{- $call := merge (dict "value" $value "schema" . "path" $path "notes" $.notes) $shared }}
+      {{- $call := dict "value" $value "schema" . "path" $path "notes" $.notes "invalid" $.invalid "isStrict" $isStrict }}
       {{- include "hamgr.checkValue" $call }}
       {{- if $call.isIgnored }}{{ $_ := unset $.value $key }}{{ else }}{{ $_ := set $.value $key $call.value }}{{ end }}
     {{- else }}
@@ -52,22 +56,43 @@ warnings to the keys of .notes. No message shows a value, which may hold a token
   {{- end }}
   {{- range $keys := get .schema "x-required" | default list }}
     {{- $hasOne := false }}
-    {{- range $keys }}{{ $hasOne = or $hasOne (hasKey $.value .) }}{{ end }}
-    {{- if not $hasOne }}{{ $problem = printf "needs the key %s" (join " or " $keys) }}{{ end }}
+    {{- $isNamed := false }}
+    {{- range $keys }}
+      {{- $hasOne = or $hasOne (hasKey $.value .) }}
+      {{- $isNamed = or $isNamed (hasKey $.invalid (printf "%s.%s" $.path .)) }}
+    {{- end }}
+    {{- if and (not $hasOne) $isNamed }}{{ $_ := set $ "isIgnored" true }}
+    {{- else if not $hasOne }}{{ $problem = printf "needs the key %s" (join " or " $keys) }}{{ end }}
+  {{- end }}
+  {{- with get .schema "x-exclusive" }}
+    {{- if and (get $.value (first .)) (get $.value (last .)) }}
+      {{- $problem = printf "must not have both %s" (join " and " .) }}
+      {{- $isInvalid = true }}
+    {{- end }}
+  {{- end }}
+  {{- if and (hasKey .value "id") (has (toString .value.id) (.takenIds | default list)) }}
+    {{- $problem = "must have an id that no earlier entry has" }}
+    {{- $isInvalid = true }}
   {{- end }}
 {{- else if and (kindIs "slice" .value) .schema.items }}
   {{- $kept := list }}
+  {{- $ids := list }}
   {{- range $index, $value := .value }}
-    {{- $call := merge (dict "value" $value "schema" $.schema.items "path" (printf "%s[%d]" $.path $index) "notes" $.notes) $shared }}
+    {{- $path := printf "%s[%d]" $.path $index }}
+    {{- $call := dict "value" $value "schema" $.schema.items "path" $path "notes" $.notes "invalid" $.invalid "isStrict" $isStrict "takenIds" $ids }}
     {{- include "hamgr.checkValue" $call }}
-    {{- if not $call.isIgnored }}{{ $kept = append $kept $call.value }}{{ end }}
+    {{- if not $call.isIgnored }}
+      {{- $kept = append $kept $call.value }}
+      {{- if kindIs "map" $call.value }}{{ $ids = append $ids (toString $call.value.id) }}{{ end }}
+    {{- end }}
   {{- end }}
+  {{- if and .value (not $kept) }}{{ $_ := set . "isIgnored" true }}{{ end }}
   {{- $_ := set . "value" $kept }}
 {{- end }}
-{{- if and $problem $shared.isStrict }}
-  {{- fail (printf "%s %s" .path $problem) }}
-{{- else if $problem }}
-  {{- $_ := set .notes (printf "%s is ignored: it %s." .path $problem) true }}
+{{- if $problem }}
+  {{- if $isStrict }}{{ fail (printf "%s %s" .path $problem) }}
+  {{- else if $isInvalid }}{{ $_ := set .invalid .path $problem }}
+  {{- else }}{{ $_ := set .notes (printf "%s is ignored: it %s." .path $problem) true }}{{ end }}
   {{- $_ := set . "isIgnored" true }}
 {{- end }}
 {{- end }}
