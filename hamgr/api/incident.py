@@ -25,7 +25,7 @@ def text_of(at: float) -> str:
 class Step:
     """Something that happened.
 
-    kind: heard, noticed, left, back, failed, ordered, leader, decided, fence, proved, stopped, not stopped,
+    kind: heard, noticed, left, back, failed, ordered, leader, decided, fence, attacher, proved, stopped, not stopped,
     not started, refused, waiting, disk, starting, application, clients or ended. at_s: seconds since the incident
     began. who: the witness, where one is known.
     """

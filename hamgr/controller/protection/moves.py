@@ -169,7 +169,7 @@ class Moves:
                 "run `hamgr cleanup` to lift this limit"
             )
         if times and now < (next_at := times[0] + doubled(FIRST_PAUSE_S, len(times) - 1)):
-            return f"its next attempt to move it is due at {_format_time(next_at)}"
+            return f"it pauses between attempts, and will try again at {_format_time(next_at)}"
         return ""
 
     def _choose_levels(self, placement: Placement, fault: Fault) -> tuple[LevelConfig, ...]:

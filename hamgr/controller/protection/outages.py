@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Any
 
@@ -19,7 +19,7 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import NODE, POD, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import ended_cleanly, has_run, is_ready, node_of
+from hamgr.kube.pods import ended_cleanly, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
@@ -114,16 +114,22 @@ class Outages:
     def _have_old_pods_stopped(self, failover: Failover, namespace: str, fences: Collection[FenceRecord]) -> bool:
         """Return whether a fence or a kubelet vouches for the pod that served, and for each later one that is gone."""
         users = self._list_known_users(failover, namespace)
-        staying = {uid_of(pod) for pod in self._catalog.cache.list(POD, namespace) if not is_terminating(pod)}
-        unproved = [pod for pod in users if uid_of(pod) not in staying and not ended_cleanly(pod)]
-        if fences:
-            since = int(min(each.started_at for each in fences))  # Kubernetes gives whole seconds
-            unproved = [pod for pod in unproved if has_run(pod) and not any(_covers(each, pod) for each in fences)]
-        elif (first := next((pod for pod in users if uid_of(pod) == failover.old_pod[1]), {})) and ended_cleanly(first):
-            since = int(_read_creation(first))
-        else:
+        server = _find_old_server(failover, users)
+        if server is None and not fences:
             return False
-        return all(_read_creation(pod) < since for pod in unproved)
+        # A new leader may not have seen the pod that served. Kubernetes gives creation times in whole seconds.
+        since = int(_read_creation(server) if server else min(each.started_at for each in fences))
+        staying = {uid_of(pod) for pod in self._catalog.cache.list(POD, namespace) if not is_terminating(pod)}
+        old = (pod for pod in users if pod is server or (uid_of(pod) not in staying and _read_creation(pod) >= since))
+        return all(ended_cleanly(pod) or any(_covers(each, pod) for each in fences) for pod in old)
+
+
+def _find_old_server(failover: Failover, users: Iterable[Obj]) -> Obj | None:
+    """Return the pod that served until the outage. If none is on record, it is the lost node's newest before then."""
+    if uid := failover.old_pod[1]:
+        return next((pod for pod in users if uid_of(pod) == uid), None)
+    earlier = (pod for pod in users if node_of(pod) == failover.source and _read_creation(pod) <= failover.began)
+    return max(earlier, key=_read_creation, default=None)
 
 
 def _covers(fence: FenceRecord, pod: Obj) -> bool:

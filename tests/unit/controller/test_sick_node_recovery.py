@@ -7,6 +7,7 @@ from fixtures.protected_world import DRIVER
 from fixtures.sick_world import DB, SickWorld
 
 from hamgr.alerts.message import message_of
+from hamgr.api.events import Event
 from hamgr.api.failovers import Failovers
 from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected
@@ -133,6 +134,41 @@ def test_a_fence_proves_nothing_about_a_replacement_that_was_force_deleted(start
     starting.run_server("db-3")
     starting.pass_time(0.5)
     assert [each.data["proved"] for each in starting.events if each.code == "workload_up"] == [has_ended]
+
+
+def test_a_fence_proves_nothing_about_a_force_deleted_replacement_whose_start_was_never_reported(starting):
+    starting.kube.change(POD, "db-2", metadata={"creationTimestamp": text_of(starting.time)})
+    starting.pass_time(2)
+    starting.kube.remove(POD, "db-2")
+    starting.add_pod("db", 3, "n2", {"phase": "Pending"})
+    starting.run_server("db-3")
+    starting.pass_time(0.5)
+    assert [each.data["proved"] for each in starting.events if each.code == "workload_up"] == [False]
+
+
+@pytest.mark.parametrize(("age_s", "is_proved"), [(30, False), (7200, True)], ids=["younger", "older"])
+def test_a_force_deleted_pod_on_another_node_matters_only_if_it_is_younger_than_the_server(world, age_s, is_proved):
+    world.kube.change(POD, "db-1", metadata={"creationTimestamp": text_of(world.time - 3600)})
+    world.add_pod("db", 9, "n1", {"phase": "Running"})
+    world.kube.change(POD, "db-9", metadata={"creationTimestamp": text_of(world.time - age_s)})
+    world.kube.remove(POD, "db-9")
+    world.crash("n3")
+    world.pass_time(1)
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    assert [each.data["proved"] for each in world.events if each.code == "workload_up"] == [is_proved]
+
+
+def test_the_incident_of_a_crash_tells_that_the_attacher_was_replaced(world):
+    world.crash("n3")
+    world.pass_time(1)
+    world.events.append(Event(text_of(world.time), "attacher_replaced", "deleted the CSI attacher", "warning"))
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    (incident,) = world.list_incidents()
+    assert [each.text for each in incident.steps if each.kind == "attacher"] == ["deleted the CSI attacher"]
 
 
 def test_a_rollout_that_does_not_end_becomes_an_unplanned_outage_with_an_alert(world):
@@ -387,7 +423,7 @@ def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
     for number, (node, following) in enumerate((("n3", "n2"), ("n2", "n1"), ("n1", "n3")), 1):
         cut_pod_network(world, node, f"db-{number}")
         world.pass_time(12)
-        assert number == 1 or "its next attempt to move it is due at" in world.read_status()
+        assert number == 1 or "it pauses between attempts, and will try again at" in world.read_status()
         world.pass_time((number - 1) * 25)
         world.finish_move(number + 1, following)
         world.run_server(f"db-{number + 1}")
