@@ -8,7 +8,7 @@ from hamgr.api.status import Finding, some_of
 from hamgr.doctor.etcd import find_member_node, locate_member
 from hamgr.doctor.facts import Facts
 from hamgr.kube.attachers import NAMESPACE, find_lone_attachers, is_replaceable, name_attacher
-from hamgr.kube.objects import NODE, POD
+from hamgr.kube.objects import NODE, POD, Obj
 from hamgr.kube.pods import node_of
 
 _ATTACHER_REMEDY = (
@@ -84,10 +84,14 @@ def _find_lost(facts: Facts, nodes: Iterable[str]) -> str:
     return min(set(nodes).intersection(facts.judge.down), default="")
 
 
+def list_lone_attachers(facts: Facts) -> dict[str, Obj]:
+    """Return a pod of each attacher that serves on only one live node, by the attacher's name."""
+    return find_lone_attachers(pod for pod in facts.cache.list(POD, NAMESPACE) if node_of(pod) not in facts.judge.down)
+
+
 def check_attachers(facts: Facts) -> Iterator[Finding]:
     """An attacher that hamgr would replace does not count."""
-    serving = (pod for pod in facts.cache.list(POD, NAMESPACE) if node_of(pod) not in facts.judge.down)
-    for name, pod in find_lone_attachers(serving).items():
+    for name, pod in list_lone_attachers(facts).items():
         if is_replaceable(pod) and facts.survey.may_replace_attacher:
             continue
         node = node_of(pod)

@@ -14,7 +14,7 @@ from hamgr.cluster.pod_specs import Source
 from hamgr.cluster.tree import Configured, attributes_of, primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.doctor.subject import Subject, describe_protected, describe_resources
-from hamgr.kube.attachers import RIGHT_TO_REPLACE
+from hamgr.kube.attachers import check_right_to_replace
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.fit import Destinations
@@ -50,7 +50,7 @@ def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
         with suppress(NotFound, Forbidden):
             budgets += kube.list(BUDGET.collection(namespace)).items
     missing = find_missing(kube, list_failover_rights(namespaces))
-    return Survey(tuple(missing), not find_missing(kube, [RIGHT_TO_REPLACE]), frozenset(unattached), tuple(budgets))
+    return Survey(tuple(missing), check_right_to_replace(kube), frozenset(unattached), tuple(budgets))
 
 
 @dataclass(frozen=True)

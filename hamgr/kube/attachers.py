@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, Obj, listed_in, namespace_of
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.kube.rights import Right
+from hamgr.kube.rights import Right, find_missing
 
 NAMESPACE = "kube-system"
 RIGHT_TO_REPLACE = Right("delete", "pods", "", NAMESPACE)
@@ -45,6 +45,11 @@ def is_replaceable(pod: Obj) -> bool:
     owners = {owner.get("kind") for owner in listed_in(pod["metadata"], "ownerReferences")}
     commands = ((*one.get("command", ()), *one.get("args", ())) for one in _list_containers(pod))
     return bool(owners & {"ReplicaSet", "StatefulSet"}) and all(any(map(_ELECTS.fullmatch, c)) for c in commands)
+
+
+def check_right_to_replace(kube: Kube) -> bool:
+    """Return whether the caller may delete an attacher's pod. Raises KubeError."""
+    return not find_missing(kube, [RIGHT_TO_REPLACE])
 
 
 def read_option(pod: Obj, name: str) -> str:

@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
 from heapq import nsmallest
 from math import inf
 
@@ -16,10 +17,12 @@ from hamgr.api.status import Finding
 from hamgr.controller.chore import Chore
 from hamgr.controller.standby.advance_pulls import CODES as IMAGE_CODES
 from hamgr.controller.standby.advance_pulls import AdvancePulls
+from hamgr.doctor.casualties import list_lone_attachers
 from hamgr.doctor.facts import Facts, Survey, take_survey
 from hamgr.doctor.next_pod import NOT_REHEARSED
 from hamgr.doctor.rehearsal import CODES, Rehearsal
 from hamgr.doctor.subject import Subject, group_by_id
+from hamgr.kube.attachers import check_right_to_replace
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Barred, KubeError
 from hamgr.kube.gateway import Kube
@@ -85,7 +88,7 @@ class Rehearsals(Chore):
         self._generation = 0  # of the facts
         self._combined: object = None  # what `results` was last made of
         self._surveyed: object = None
-        self._survey_due_at = -inf
+        self._survey_due_at = self._attacher_due_at = -inf
         self.survey = Survey()
 
     def inherit(self, checked: Iterable[str], findings: Iterable[Finding]) -> None:
@@ -151,12 +154,17 @@ class Rehearsals(Chore):
             raise Barred("the leadership has ended")
 
     def _refresh_survey(self, facts: Facts) -> None:
-        if facts.file is not self._surveyed or self._clock() >= self._survey_due_at:
-            before, self.survey = self.survey, take_survey(self.kube, self._cache, facts.cib)
-            self._surveyed = facts.file
-            self._survey_due_at = self._clock() + (EVERY_S if self.survey.missing_rights else _SURVEY_EVERY_S)
-            if self.survey != before:
-                self._on_news()
+        """`helm upgrade` changes rights without a restart, so those that decide a verdict are asked for often."""
+        before, now = self.survey, self._clock()
+        if facts.file is not self._surveyed or now >= self._survey_due_at:
+            self.survey, self._surveyed = take_survey(self.kube, self._cache, facts.cib), facts.file
+            self._survey_due_at = now + (EVERY_S if self.survey.missing_rights else _SURVEY_EVERY_S)
+            self._attacher_due_at = now + EVERY_S
+        elif now >= self._attacher_due_at and list_lone_attachers(facts):
+            self.survey = replace(before, may_replace_attacher=check_right_to_replace(self.kube))
+            self._attacher_due_at = now + EVERY_S
+        if self.survey != before:
+            self._on_news()
 
     def _select_due(self, facts: Facts) -> list[str]:
         """A workload on a lost node goes first, since its fence may be waiting for an obstacle to end."""

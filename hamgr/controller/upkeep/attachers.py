@@ -8,13 +8,12 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from hamgr.controller.chore import Chore
-from hamgr.kube.attachers import NAMESPACE, RIGHT_TO_REPLACE, is_replaceable, list_attachers
+from hamgr.kube.attachers import NAMESPACE, check_right_to_replace, is_replaceable, list_attachers
 from hamgr.kube.errors import NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import NODE, POD, name_of, uid_of
-from hamgr.kube.rights import find_missing
 
 _IDLE_S = 30.0
 _AGAIN_S = 1.0
@@ -50,7 +49,7 @@ class AttacherReplacement(Chore):
 
     def _replace_on(self, kube: Kube, node: str) -> bool:
         pods = list(filter(is_replaceable, list_attachers(kube, node)))
-        if not pods or find_missing(kube, [RIGHT_TO_REPLACE]):
+        if not pods or not check_right_to_replace(kube):
             return False
         with suppress(NotFound):
             if not has_taint(found := kube.get(NODE.path(node)), FENCED):

@@ -258,6 +258,15 @@ def test_a_leader_warns_of_the_attacher_only_if_it_or_the_last_leader_found_the_
     assert warns_of_attacher(world.publish()) == bool(denied)
 
 
+def test_the_status_follows_a_helm_upgrade_of_replace_attacher_within_one_period():
+    world = start_with_single_attacher()
+    assert not warns_of_attacher(world.settle())
+    world.kube.denied.add(("delete", "pods"))
+    assert warns_of_attacher(world.settle())
+    world.kube.denied.clear()
+    assert not warns_of_attacher(world.settle())
+
+
 def test_a_change_of_rights_repeats_even_costly_checks_at_once():
     world = start_with_single_attacher(("delete", "pods"))
     draft = world.publish().with_findings(())
