@@ -145,10 +145,9 @@ DAEMON_CHECKS: tuple[Check[DaemonFacts], ...] = (
     Check("daemons", check_members, in_status=False),
     Check("heartbeats", check_heartbeats, needs=needs.peers),
 )
-SURROUNDINGS: tuple[Check[Facts], ...] = (
-    Check("CSI attacher", casualties.check_attachers, needs=needs.attacher),
-    Check("power fence, if a known cloud disk needs one", fencing.check_power_fence, needs=needs.cloud_disk),
-)
+ATTACHER = Check("CSI attacher", casualties.check_attachers, needs=needs.attacher)
+POWER_FENCE = Check("power fence, if a known cloud disk needs one", fencing.check_power_fence, needs=needs.cloud_disk)
+SURROUNDINGS: tuple[Check[Facts], ...] = (ATTACHER, POWER_FENCE)
 """The checks of the cluster that need no running hamgrd."""
 SURVIVORS = Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons, needs=needs.pod)
 CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
@@ -161,10 +160,11 @@ CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
     Check("detection time", light.check_detection, in_status=False, needs=needs.pod),
     Check("network between the nodes", light.check_partition, profile=LIGHT, needs=needs.peers),
 )
+DISKS = Check("disks", check_protected_disks, needs=needs.protected_disk)
 FAILOVER_CHECKS: tuple[Check[Facts], ...] = (
     Check("fencing of protected workloads", fencing.check_protected_fences, needs=needs.protected_disk),
     Check("room for replacements", check_replacements, needs=needs.protected_disk),
-    Check("disks", check_protected_disks, needs=needs.protected_disk),
+    DISKS,
 )
 """The checks of a protected workload that can change its verdict."""
 PROTECTED_CHECKS: tuple[Check[Facts], ...] = (

@@ -16,8 +16,9 @@ from hamgr.clusterfile.load import load_yaml
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
 from hamgr.doctor.checks import (
     ADMISSION,
+    ATTACHER,
+    POWER_FENCE,
     PROTECTED_CHECKS,
-    SURROUNDINGS,
     fails_doctor,
     grade_results,
     is_refusal,
@@ -144,9 +145,8 @@ class Preview:
         if self.blindness:
             return [self._check_version(), CheckResult("nodes, disks and workloads", (), self.blindness), _NEEDS_HAMGRD]
         nodes = CheckResult("two nodes for hamgrd", tuple(self._check_room_for_daemons()))
-        attacher, *others = run_checks(facts, SURROUNDINGS)
-        attacher = replace(attacher, name=f"{attacher.name}, with the suggested values")
-        return [self._check_version(), nodes, attacher, *others, _NEEDS_HAMGRD]
+        attacher = replace(ATTACHER.report(facts), name=f"{ATTACHER.name}, with the suggested values")
+        return [self._check_version(), nodes, attacher, POWER_FENCE.report(facts), _NEEDS_HAMGRD]
 
     def _check_version(self) -> CheckResult:
         name = "Kubernetes version"

@@ -23,6 +23,7 @@ from hamgr.doctor.checks import (
     CHECKS,
     CLUSTER_CHECKS,
     DAEMON_CHECKS,
+    DISKS,
     PROTECTED_CHECKS,
     SURROUNDINGS,
     SURVIVORS,
@@ -84,7 +85,8 @@ class Doctor:
         workloads = {each.id: each for each in facts.protected_workloads} | {workload.id: workload}
         facts = replace(facts, protected_workloads=list(workloads.values()))
         own = [each for each in facts.protected if each.id == workload.id]
-        results = run_checks(facts, (*CLUSTER_CHECKS, *PROTECTED_CHECKS))
+        results = run_checks(facts, (each for each in (*CLUSTER_CHECKS, *PROTECTED_CHECKS) if each is not DISKS))
+        results.append(DISKS.report(replace(facts, protected_workloads=[workload])))  # its findings name no workload
         results = _add_dry_runs(results, tuple(self._rehearse(kube, facts, {workload.id: own})))
         results.append(report_unknowns(facts, own))
         subjects = ("", workload.id)

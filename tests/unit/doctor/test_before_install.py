@@ -17,6 +17,7 @@ from hamgr.cli.main import main
 from hamgr.doctor.preview import DAEMON_SPEC, OLDEST_KUBERNETES
 from hamgr.kube.install import advise_namespaces
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, LEASE, NODE, POD, PV, PVC, SECRET, STATEFUL_SET
+from hamgr.protection.workloads import PROTECTED
 from hamgr.store.requests import RequestRefused
 
 CHART = Path(__file__).parents[3] / "config/chart"
@@ -230,6 +231,22 @@ def test_the_leader_passes_no_check_without_subjects_and_advises_no_protect_that
     ]
     assert "hamgr protect" not in report
     assert "FAIL  rights" in doctor.render_diagnosis(leader.diagnose_workload(world.file, CheckProtection(DB)))
+
+
+def test_protect_reports_the_disk_of_its_own_workload_and_no_other(world):
+    world.labelled.put(
+        DEPLOYMENT, world.deployment | {"metadata": world.deployment["metadata"] | {"labels": PROTECTED}}
+    )
+    world.cache.change(PV, "pv-db", spec={"persistentVolumeReclaimPolicy": "Delete"})
+    other = make_deployment("other")[-1]
+    other["metadata"]["namespace"] = "default"
+    world.kube.objects[DEPLOYMENT.path("other", "default")] = other
+
+    def list_codes(name):
+        found = world.checkup.call_doctor().diagnose_workload(world.file, CheckProtection(name)).findings
+        return {each.code for each in found}
+
+    assert "reclaim-policy-delete" in list_codes(DB) - list_codes("default/deployment/other")
 
 
 def test_an_older_leader_is_asked_again_without_candidates(monkeypatch):
