@@ -12,7 +12,6 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.adoption.workload import Patch
-from hamgr.api.codes import NOT_CHECKED
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
@@ -52,7 +51,6 @@ from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
 _NOTICE_S = 30.0
-_QUIET_S = 3.0  # a longer wait is announced
 _OFFER_RECREATE = (
     "With its strategy RollingUpdate, an upgrade can run two servers on the disk, or hang and block failovers. "
     "Also set the strategy Recreate? Nothing restarts now; later upgrades stop the old pod first."
@@ -108,11 +106,8 @@ def _is_listed(name: str, status: StatusDoc) -> bool:
 
 def _judge(store: Store, name: str, own: Sequence[Finding]) -> Verdict:
     """own: what was found with the caller's rights."""
-    status = fetch_checked(store, name.__eq__, _QUIET_S)
-    if any(each.code == NOT_CHECKED and each.resource == name for each in status.found):
-        click.echo(f"The label is set. Waiting up to {_NOTICE_S:g} s for dry runs and an image pull.", err=True)
-        status = fetch_checked(store, name.__eq__, _NOTICE_S)
-    status = status.with_more(own)
+    notice = f"The label is set. Waiting up to {_NOTICE_S:g} s for dry runs and an image pull."
+    status = fetch_checked(store, name.__eq__, _NOTICE_S, notice).with_more(own)
     return Verdicts(status).judge_workload(next((w for w in status.protected if w.id == name), WorkloadStatus(name)))
 
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 _HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
 _AGAIN_S = 0.1
+_QUIET_S = 3.0
 _NEW_LEADER = "new-leader"
 
 
@@ -114,13 +115,21 @@ def fetch(store: Store) -> tuple[StatusDoc, bool]:
         raise CommandError(f"the stored status cannot be read: {error}") from None
 
 
-def fetch_checked(store: Store, is_wanted: Callable[[str], bool] = bool, patience_s: float = 10.0) -> StatusDoc:
-    """Return the status once the leader has checked the wanted workloads and resources, or after that time."""
-    until = time.monotonic() + patience_s
+def fetch_checked(
+    store: Store, is_wanted: Callable[[str], bool] = bool, patience_s: float = 10.0, notice: str = ""
+) -> StatusDoc:
+    """Return the status once the leader has checked the wanted workloads and resources, or after that time.
+
+    notice: printed once if the wait takes more than a few seconds.
+    """
+    began = time.monotonic()
     while True:
-        doc = _fetch_after_handover(store)[0]
-        if time.monotonic() > until or not any(f.code == NOT_CHECKED and is_wanted(f.resource) for f in doc.found):
+        doc, waited_s = _fetch_after_handover(store)[0], time.monotonic() - began
+        if waited_s > patience_s or not any(f.code == NOT_CHECKED and is_wanted(f.resource) for f in doc.found):
             return doc
+        if notice and waited_s > _QUIET_S:
+            click.echo(notice, err=True)
+            notice = ""
         time.sleep(2 * _AGAIN_S)
 
 
@@ -152,8 +161,8 @@ def _unled(doc: StatusDoc, store: Store) -> StatusDoc:
         )
     else:
         why = (
-            "and no hamgrd runs: check `kubectl get pods -A -l app.kubernetes.io/name=hamgr` (Helm), or run "
-            "`systemctl start hamgrd` on the nodes (systemd)"
+            "and no hamgrd runs: unless you have uninstalled hamgr, check `kubectl get pods -A -l "
+            "app.kubernetes.io/name=hamgr` (Helm), or run `systemctl start hamgrd` on the nodes (systemd)"
         )
     text = f"there is no leader, so nothing is decided, moved or fenced, {why}"
     return doc.with_findings((Finding("no-leader", text), *doc.found))

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from hamgr.api.codes import NOT_CHECKED
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli import status
 
@@ -18,3 +19,13 @@ def test_a_missing_leader_is_reported_only_after_the_time_of_a_handover(monkeypa
     monkeypatch.setattr(status, "fetch", lambda _store: next(answers))
     monkeypatch.setattr(status, "time", SimpleNamespace(monotonic=lambda: next(clock), sleep=lambda _seconds: None))
     assert status.fetch_checked(None) is expected
+
+
+@pytest.mark.parametrize(("unchecked_reads", "printed"), [(1, ""), (10, "waiting\n")], ids=["brief", "long"])
+def test_a_long_wait_for_the_first_checks_is_announced_once(monkeypatch, capsys, unchecked_reads, printed):
+    unchecked = LED.with_findings((Finding(NOT_CHECKED, "db is not checked yet", resource="db"),))
+    answers, clock = chain(repeat((unchecked, True), unchecked_reads), repeat((LED, True))), count(0, 0.5)
+    monkeypatch.setattr(status, "fetch", lambda _store: next(answers))
+    monkeypatch.setattr(status, "time", SimpleNamespace(monotonic=lambda: next(clock), sleep=lambda _seconds: None))
+    assert status.fetch_checked(None, "db".__eq__, 30, "waiting") is LED
+    assert capsys.readouterr().err == printed
