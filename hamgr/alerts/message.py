@@ -10,6 +10,7 @@ from typing import Any
 
 from hamgr import __version__
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
+from hamgr.api.short_ids import shorten_ids
 from hamgr.executor.ocf import ExecStatus, Ocf, rc_text, status_text
 
 SCHEMA = 1
@@ -178,7 +179,8 @@ def body(
 def format_line(message: Message) -> str:
     """Return a message as one line of a chat message."""
     event = message.event
-    line = f"{event.at[11:19]} UTC {'' if event.level == 'info' else event.level.upper() + ': '}{event.text}\n"
+    level = "" if event.level == "info" else f"{event.level.upper()}: "
+    line = f"{event.at[11:19]} UTC {level}{shorten_ids(event.text)}\n"
     return (
         line if len(line.encode()) <= CHAT_BYTES else line.encode()[: CHAT_BYTES - 4].decode(errors="ignore") + "...\n"
     )

@@ -13,7 +13,7 @@ from hamgr.api.verdict import Verdicts, is_obstacle, judge
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
 _NODE_FAILURES = ("node-unclean", "node-offline", "node-silent", "kubelet-silent", "member-gone", "node-tainted")
 """Of several about one node, the earliest in this list explains the others."""
@@ -27,8 +27,13 @@ def find_roots(findings: Sequence[Finding]) -> dict[str, Finding]:
     }
 
 
-def select_current(status: StatusDoc) -> list[Finding]:
-    """Return the findings without a failed node's effects on the failover after one that is under way."""
+def list_warnings(status: StatusDoc, is_wanted: Callable[[Finding], bool] = bool) -> list[Finding]:
+    """Return the status's warnings as people see them."""
+    return merge_by_cause(list(filter(is_wanted, _select_current(status))))
+
+
+def _select_current(status: StatusDoc) -> list[Finding]:
+    """While a workload is failing over, leave out that it could not do so a second time without the failed node."""
     down = {each.resource for each in status.found if each.code == "workload-down"}
     verdicts = Verdicts(status)
     reasons = {each.id: verdicts.judge_workload(each).reasons for each in status.protected if each.id in down}

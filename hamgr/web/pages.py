@@ -7,7 +7,7 @@ from datetime import datetime
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
-from hamgr.api.causes import merge_by_cause, select_current
+from hamgr.api.causes import list_warnings
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.cli.change import difference
 from hamgr.cli.render.incident import outage_in_short
@@ -50,7 +50,7 @@ def cluster(doc: StatusDoc, record: Record) -> str:
         "/",
         doc,
         verdict=verdict(doc.found),
-        warnings=merge_by_cause(select_current(doc)),
+        warnings=list_warnings(doc),
         nodes=columns(doc),
         rows=rows(doc),
         workload_titles=WORKLOAD_TITLES,

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from typing import NamedTuple
 
-from hamgr.api.causes import merge_by_cause, select_current
+from hamgr.api.causes import list_warnings
 from hamgr.api.incident import Incident, Outage, Step
+from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import StatusDoc
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time, span, time_of_day
@@ -16,8 +16,6 @@ from hamgr.cli.render.times import day_and_time, span, time_of_day
 _LONGEST = 200
 _LONGEST_REASON = 600  # a driver's error has its cause at the end
 _WITH_REASONS = ("waiting", "fence", "disk", "starting")
-_UID = re.compile(r" \(UID [0-9a-f-]{36}\)")
-_DIGEST = re.compile(r"\b(csi-[0-9a-f]{8})[0-9a-f]{56}\b")
 # What was waited for until a step of that kind.
 STEP_LABELS = {"ordered": "requested"}
 """The steps whose label differs from their code in JSON."""
@@ -148,13 +146,11 @@ def outage_in_short(incident: Incident) -> str:
 def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     """What is left to do about it, by how the cluster is now."""
     resources = {outage.resource for outage in incident.outages}
-    about = [
-        finding
-        for finding in select_current(doc)
-        if finding.node in incident.nodes or finding.resource in resources or not (finding.node or finding.resource)
-    ]
+    about = list_warnings(
+        doc, lambda each: each.node in incident.nodes or each.resource in resources or not (each.node or each.resource)
+    )
     if about:
-        return [finding.text for finding in merge_by_cause(about)]
+        return [finding.text for finding in about]
     if doc.transition is not None and not doc.has_only_workloads:
         return ["hamgr is still starting or moving resources: run `hamgr wait`, then `hamgr status`"]
     if doc.found:
@@ -176,9 +172,9 @@ def told_outage(outage: Outage, zone: tzinfo | None = None) -> str:
 
 
 def shortened(text: str, longest: int = _LONGEST) -> str:
-    """What a line of a timeline has room for; `-o json` has it all."""
-    text = _DIGEST.sub(r"\1...", _UID.sub("", escape_controls(text)))
-    return text if len(text) <= longest else f"{text[:longest].rstrip()}..."
+    """What a line of a timeline has room for; `-o json` has it all. A text with a command is never cut."""
+    text = shorten_ids(escape_controls(text))
+    return text if len(text) <= longest or "`" in text else f"{text[:longest].rstrip()}..."
 
 
 def _marked(texts: Sequence[str]) -> Iterator[tuple[bool, str]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from hamgr.api.causes import merge_by_cause, select_current
+from hamgr.api.causes import list_warnings
 from hamgr.api.status import (
     CRITICAL,
     MOST_OF_A_KIND,
@@ -64,7 +64,7 @@ def render_status(
     sections: list[tuple[str, Iterable[str | Line]]] = [
         (
             "Warnings:",
-            map(_finding, doc.found if full else shorten(merge_by_cause(select_current(doc)), MOST_OF_A_KIND)),
+            map(_finding, doc.found if full else shorten(list_warnings(doc), MOST_OF_A_KIND)),
         ),
         ("Pending Fencing Actions:", _fences(pending, len(pending), zone)),
         ("Failed Fencing Actions:", _fences(failed, most, zone)),
@@ -107,7 +107,7 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     code = verdict(doc.found)
     if code:
         return (
-            f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(merge_by_cause(select_current(doc)))))}",
+            f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(list_warnings(doc))))}",
             code,
         )
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
