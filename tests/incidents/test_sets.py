@@ -171,6 +171,9 @@ def _lead_from(stage: SetCluster, node: str) -> None:
         for host in others:
             host.start_service(HAMGRD)
     stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+    # A kubelet's silence is no evidence to a daemon that it has never answered. A follower dials it in its first
+    # rounds, which are up to a second apart, and shows nothing that a test could wait for.
+    time.sleep(3)
 
 
 def _members(stage: SetCluster, led_by: str) -> list[str]:
