@@ -104,12 +104,27 @@ def carries(device: str, image: Path) -> bool:
 
 def devices_below(root: Path) -> list[str]:
     """Every loop device whose image lies below `root`, cut off or not."""
-    found = []
+    found, root = [], root.resolve()
+    mount_point = next(each for each in (root, *root.parents) if each.is_mount())
     for entry in Path("/sys/block").glob("loop*/loop/backing_file"):
         with suppress(OSError):
-            if Path(entry.read_text().strip().removesuffix(" (deleted)")).is_relative_to(root.resolve()):
-                found.append(f"/dev/{entry.parent.parent.name}")
+            device = f"/dev/{entry.parent.parent.name}"
+            image = entry.read_text().strip().removesuffix(" (deleted)")
+            # Once the mount namespace that opened an image is gone, its path begins at the root of its file system.
+            if Path(image).is_relative_to(root) or (
+                (mount_point / image.lstrip("/")).is_relative_to(root)
+                and _find_file_system(device) == mount_point.stat().st_dev
+            ):
+                found.append(device)
     return found
+
+
+def _find_file_system(device: str) -> int:
+    """Return the `st_dev` of a loop device's image."""
+    info = bytearray(_LOOP_INFO64_SIZE)
+    with _opened(device, os.O_RDONLY) as loop:
+        fcntl.ioctl(loop, _LOOP_GET_STATUS64, info)
+    return int(struct.unpack_from("<Q", info)[0])
 
 
 def hold_devices_below(root: Path) -> Iterator[str]:

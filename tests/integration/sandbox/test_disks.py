@@ -7,6 +7,7 @@ import sys
 import textwrap
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -398,3 +399,21 @@ def test_closing_spares_a_device_that_another_store_got_after_it_was_listed(tmp_
         assert blockdev.carries(device, other.root / "disk/image")
     finally:
         other.close()
+
+
+@needs_root
+@pytest.mark.root
+def test_a_device_is_found_after_the_mount_namespace_that_plugged_it_is_gone(tmp_path):
+    memory, twin = tmp_path / "memory", tmp_path / "twin"
+    plug = "import pathlib, sys; from hamgr_sandbox import blockdev; print(blockdev.plug(pathlib.Path(sys.argv[1])))"
+    with ExitStack() as stack:
+        for mount_point in (memory, twin):
+            mount_point.mkdir()
+            subprocess.run(["mount", "-t", "tmpfs", "none", mount_point], check=True)
+            stack.callback(blockdev.unmount_lazily, mount_point)
+            (mount_point / "disks").mkdir()
+        (memory / "disks/image").write_bytes(bytes(MIB))
+        command = ["unshare", "--mount", sys.executable, "-c", plug, memory / "disks/image"]
+        device = subprocess.check_output(command, text=True).strip()
+        stack.callback(blockdev.unplug, device)
+        assert (blockdev.devices_below(memory / "disks"), blockdev.devices_below(twin / "disks")) == ([device], [])
