@@ -115,7 +115,7 @@ class Outages:
         """Return whether a fence or a kubelet vouches for the pod that served, and for each later one that is gone."""
         users = self._list_known_users(failover, namespace)
         server = _find_old_server(failover, users)
-        if server is None and not fences:
+        if not (fences or (server and failover.old_pod[1])):  # a guess may be a backup's pod, whose end proves nothing
             return False
         # A new leader may not have seen the pod that served. Kubernetes gives creation times in whole seconds.
         since = int(_read_creation(server) if server else min(each.started_at for each in fences))
@@ -125,7 +125,7 @@ class Outages:
 
 
 def _find_old_server(failover: Failover, users: Iterable[Obj]) -> Obj | None:
-    """Return the pod that served until the outage. If none is on record, it is the lost node's newest before then."""
+    """Return the pod that served until the outage. If none is on record, guess the lost node's newest before then."""
     if uid := failover.old_pod[1]:
         return next((pod for pod in users if uid_of(pod) == uid), None)
     earlier = (pod for pod in users if node_of(pod) == failover.source and _read_creation(pod) <= failover.began)

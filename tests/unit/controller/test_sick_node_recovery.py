@@ -160,6 +160,23 @@ def test_a_force_deleted_pod_on_another_node_matters_only_if_it_is_younger_than_
     assert [each.data["proved"] for each in world.events if each.code == "workload_up"] == [is_proved]
 
 
+def test_without_a_fence_the_clean_end_of_a_backup_proves_nothing_about_the_server_on_a_lost_node(world):
+    world.refusals["n3"] = "maintenance"
+    world.kube.change(POD, "db-1", metadata={"creationTimestamp": text_of(world.time - 3600)})
+    world.add_pod("db", 9, "n3", {"phase": "Succeeded"})
+    world.kube.change(POD, "db-9", metadata={"creationTimestamp": text_of(world.time - 60)})
+    world.kube.remove(POD, "db-9")
+    world.crash("n3")
+    world.pass_time(1)
+    world.kube.remove(POD, "db-1")
+    world.detach("db", "n3")
+    world.place_pod(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    assert not world.fences
+    assert [each.data["proved"] for each in world.events if each.code == "workload_up"] == [False]
+
+
 def test_the_incident_of_a_crash_tells_that_the_attacher_was_replaced(world):
     world.crash("n3")
     world.pass_time(1)
