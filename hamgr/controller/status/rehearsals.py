@@ -154,7 +154,7 @@ class Rehearsals(Chore):
             raise Barred("the leadership has ended")
 
     def _refresh_survey(self, facts: Facts) -> None:
-        """`helm upgrade` changes rights without a restart, so those that decide a verdict are asked for often."""
+        """`helm upgrade` changes rights without a restart, so missing ones and the attacher's are checked often."""
         before, now = self.survey, self._clock()
         if facts.file is not self._surveyed or now >= self._survey_due_at:
             self.survey, self._surveyed = take_survey(self.kube, self._cache, facts.cib), facts.file
