@@ -153,7 +153,7 @@ _NOTICES = """
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
     no-power-fence set-unguarded template-changed unprotected webhooks-unseen workload-managed
-    events-unseen network-policies-unseen no-write-probe store-not-restorable
+    events-unseen network-policies-unseen no-write-probe node-condition store-not-restorable
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

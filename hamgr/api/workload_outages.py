@@ -51,7 +51,10 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
         each.data.get("unasked") for each in own[1:]
     )  # it may have hung before its deletion
     is_bound = is_bound and bool(up.data.get("probed", True))  # without a probe, a pod is ready before it serves
-    return Outage(down.resource, text_of(since), by, up.at, round(seconds(up.at) - since, 3), False, is_bound, spent)
+    until = max(up.data.get("unanswered_since", seconds(up.at)), noticed)  # the later failures may be hamgr's alone
+    if (doubted_s := seconds(up.at) - until) > 0 and "application" in spent:
+        spent["application"] = round(max(spent["application"] - doubted_s, 0.0), 3)
+    return Outage(down.resource, text_of(since), by, text_of(until), round(until - since, 3), False, is_bound, spent)
 
 
 def find_last_service(loss: Event) -> tuple[float, str, bool] | None:

@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import partial
 
-from hamgr.fencer.machine import Act, Advance, Effect, Skip, Step, skip_phase
+from hamgr.fencer.grace import await_grace
+from hamgr.fencer.machine import Act, Advance, Effect, Skip, Step, Wait, skip_phase
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord, Protected
 from hamgr.kube import pods
@@ -21,17 +22,22 @@ from hamgr.kube.workloads import WORKLOAD_KINDS
 
 
 def check_handover(kube: Kube, record: FenceRecord, step: Step) -> Step:
-    """Return the step, or another one that spares the disks which several pods could take. Raises KubeError."""
+    """Return the step, or one that spares a disk which is still in use or which several pods could take.
+
+    Raises KubeError."""
     if not isinstance(step, Act):
         return step
     if step.effect is Effect.TAINT:
         return _check_out_of_service(kube, record) or step
     if step.effect not in (Effect.STOP_POD, Effect.DELETE_POD, Effect.DELETE_ATTACHMENT):
         return step
+    if isinstance(earlier := await_grace(kube, record, step), Wait):
+        return earlier
+    step = earlier or step
     names = {pod.workload for pod in step.pods} | set(map(record.find_workload, step.volumes))
     workloads = [each for each in record.target.protected if each.name in names]
     contested = next(_find_contests(kube, record.target.node, workloads), None)
-    return step if contested is None else Skip((contested[0],), contested[1])
+    return Skip((contested[0],), contested[1]) if contested else step
 
 
 def _check_out_of_service(kube: Kube, record: FenceRecord) -> Advance | None:

@@ -74,6 +74,7 @@ _TEXTS = {
     "kube-refused": "the Kubernetes API server refused: {error}",
     "internal": "unexpected error: {error}",
     # what is being waited for
+    "waiting-grace": "pod {pod} may still be shutting down: its grace period has not ended",
     "waiting-pod-gone": "pod {pod} is still there{why}",
     "waiting-unpark": "parked pod {pod} must be deleted first, or it would get the disk",
     "waiting-detach": "the CSI driver has not confirmed the detach of {pv} from {node}{why}",

@@ -10,32 +10,65 @@ from typing import Any
 from hamgr.kube.kubelets import Heard
 
 CLOSED_PORT = 9
-"""No server listens on it, so the pod's kernel refuses the connection. That tests the network and logs nothing."""
+"""For a pod that declares no port. No server listens on it, so the pod's kernel refuses the connection."""
 USER = "hamgr_reachability"
 
 _DIAL_S = 1.5  # long enough for the kernel to repeat a lost SYN
-_GREETING_S = 0.5
-_MYSQL_PORT = 3306
+_GREETING_S, _ANSWER_S = 0.5, 3.0
+_MYSQL_PORT, _POSTGRES_PORT = 3306, 5432
 _MYSQL_GREETING = b"\x00\x00\x0a"  # after two bytes of the length: its third, packet 0, protocol 10
+_POSTGRES_LOGIN = b"\x00\x03\x00\x00user\x00" + USER.encode() + b"\x00\x00"  # protocol 3.0
 _NO_ROUTE = (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN, errno.ETIMEDOUT)
 
 
 def dial_pod(address: str, port: int) -> Heard | None:
-    """Return how the pod's kernel answers, which it does however busy the server is.
+    """Return ANSWER only if a process reacts. The kernel also accepts connections for a server that hangs.
 
     Return None if the failure was this machine's own, such as a lack of file descriptors.
     """
     try:
         connection = socket.create_connection((address, port), _DIAL_S)
-    except ConnectionRefusedError:
-        return Heard.REFUSAL
     except OSError as error:
-        return Heard.SILENCE if isinstance(error, TimeoutError) or error.errno in _NO_ROUTE else None
-    with connection, suppress(OSError):
-        connection.settimeout(_GREETING_S)
-        if port == _MYSQL_PORT or connection.recv(5, socket.MSG_PEEK)[2:] == _MYSQL_GREETING:
+        return _read_failure(error)
+    with connection:
+        try:
+            said = _listen(connection, port)
+        except TimeoutError:
+            return Heard.SILENCE
+        except OSError:
+            said = b""
+        if said[2:] == _MYSQL_GREETING:
             _finish_handshake(connection)
+    # A mesh's proxy closes the connection if its database is down. Of any other server, a close is all we can expect.
+    return Heard.ANSWER if said or port not in (_MYSQL_PORT, _POSTGRES_PORT) else Heard.REFUSAL
+
+
+def _listen(connection: socket.socket, port: int) -> bytes:
+    """Return the server's first bytes, or none if it closes the connection. Raises OSError."""
+    if port == _POSTGRES_PORT:
+        connection.sendall((len(_POSTGRES_LOGIN) + 4).to_bytes(4) + _POSTGRES_LOGIN)
+    elif port != _MYSQL_PORT:
+        connection.settimeout(_GREETING_S)
+        with suppress(TimeoutError):
+            return connection.recv(5, socket.MSG_PEEK)
+        connection.shutdown(socket.SHUT_WR)  # a server that waits for a request then closes its side
+    connection.settimeout(_ANSWER_S)
+    return connection.recv(5, socket.MSG_PEEK)
+
+
+def reach_pod(address: str, port: int) -> Heard | None:
+    """Return how the pod's kernel answers, whatever its processes do. None: as in `dial_pod`."""
+    try:
+        socket.create_connection((address, port), _DIAL_S).close()
+    except OSError as error:
+        return _read_failure(error)
     return Heard.ANSWER
+
+
+def _read_failure(error: OSError) -> Heard | None:
+    if isinstance(error, ConnectionRefusedError):
+        return Heard.REFUSAL
+    return Heard.SILENCE if isinstance(error, TimeoutError) or error.errno in _NO_ROUTE else None
 
 
 def _finish_handshake(connection: socket.socket) -> None:

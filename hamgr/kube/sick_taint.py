@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from math import inf
 from typing import Any
 
 from hamgr.kube.fence_taint import replace_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import SICK, condition, taints
 from hamgr.kube.objects import Obj
+from hamgr.kube.pod_events import parse_time
 
 FAILED_START, POD_NETWORK, CONDITION, STALE_MOUNT = "failed-start", "pod-network", "node-condition", "stale-mount"
 """The taint's values."""
@@ -27,9 +29,11 @@ def find_sick_taint(node: Mapping[str, Any]) -> Obj:
     return next((taint for taint in taints(node) if taint.get("key") == SICK), {})
 
 
-def explain_bad_condition(node: Mapping[str, Any]) -> str:
-    bad = (kind for kind in _BAD_CONDITIONS if condition(node, kind).get("status") == "True")
-    return next((f"it has the condition {kind}" for kind in bad), "")
+def explain_bad_condition(node: Mapping[str, Any], since: float = -inf) -> str:
+    """since: leave out the conditions that appeared before this time."""
+    bad = (each for kind in _BAD_CONDITIONS if (each := condition(node, kind)).get("status") == "True")
+    new = (each for each in bad if parse_time(each.get("lastTransitionTime")) >= since)
+    return next((f"it has the condition {each['type']}" for each in new), "")
 
 
 def explain_sickness(node: Mapping[str, Any]) -> str:

@@ -41,7 +41,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
-from hamgr.kube.sick_taint import explain_sickness
+from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness
 from hamgr.kube.takers import ClaimWriters, Contest, has_started
 from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
 from hamgr.kube.workloads import is_adopted
@@ -155,14 +155,16 @@ class Fenceability:
         return self._destinations[key]
 
     def _place(self, pod: Obj, volumes: Sequence[Obj], leaves: str) -> Destinations:
-        if not (sick := {node: why for node, why in self._sick_nodes.items() if node != leaves}):
-            return self.forecast.place(pod, volumes, leaves)
-        found = self.forecast.place(pod, volumes, leaves, self._sound_nodes)
-        return replace(found, refusals={**sick, **found.refusals})
+        """A sick node is a last choice, and no reason to wait."""
+        sick = {node: why for node, why in self._sick_nodes.items() if node != leaves}
+        if sick and (found := self.forecast.place(pod, volumes, leaves, self._sound_nodes)).fitting:
+            return replace(found, refusals={**sick, **found.refusals})
+        return self.forecast.place(pod, volumes, leaves)
 
     @cached_property
     def _sick_nodes(self) -> dict[str, str]:
-        return {name_of(node): why for node in self.cache.list(NODE) if (why := explain_sickness(node))}
+        judged = ((node, explain_sickness(node) or explain_bad_condition(node)) for node in self.cache.list(NODE))
+        return {name_of(node): why for node, why in judged if why}
 
     @cached_property
     def _sound_nodes(self) -> set[str]:

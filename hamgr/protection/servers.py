@@ -7,9 +7,11 @@ from dataclasses import dataclass
 
 from hamgr.kube.objects import Obj, labels_of, listed_in
 from hamgr.kube.pod_events import parse_time
+from hamgr.kube.pods import grace_of
 from hamgr.kube.services import selects
 
 _DATABASE_PORTS = (3306, 5432)
+_RUNTIME_ERRORS = ("CreateContainerError", "RunContainerError", "StartError")
 _PROBES = ("readinessProbe", "livenessProbe", "startupProbe")
 
 
@@ -35,6 +37,18 @@ class Server:
         states = (self.status.get(key) or {} for key in ("state", "lastState"))
         return next((state["terminated"] for state in states if state.get("terminated")), {})
 
+    @property
+    def restarts(self) -> int:
+        return int(self.status.get("restartCount") or 0)
+
+    def has_run_before(self, at: float) -> bool:
+        """Return whether its last finished run is known to have begun before that time."""
+        return 0 < parse_time(self.last_exit.get("startedAt")) < at
+
+    def measure_grace_s(self, pod: Obj) -> int:
+        """Return the longest time that it may take to stop."""
+        return max(grace_of(pod), (self.spec.get("livenessProbe") or {}).get("terminationGracePeriodSeconds") or 0)
+
     def measure_probe_s(self, kind: str) -> int:
         """Return the time from a probe's first failure to the one on which the kubelet acts; 0 without that probe."""
         probe = self.spec.get(kind)
@@ -44,9 +58,7 @@ class Server:
 def list_servers(pod: Obj, claim_templates: Iterable[str] = ()) -> list[Server]:
     """claim_templates: the volumes that a StatefulSet adds, if `pod` is its template."""
     spec = pod.get("spec") or {}
-    disks = {each["name"] for each in listed_in(spec, "volumes") if "persistentVolumeClaim" in each}.union(
-        claim_templates
-    )
+    disks = _list_disk_names(spec).union(claim_templates)
     statuses = {each.get("name"): each for each in listed_in(pod.get("status") or {}, "containerStatuses")}
     servers = []
     for container in listed_in(spec, "containers"):
@@ -57,8 +69,39 @@ def list_servers(pod: Obj, claim_templates: Iterable[str] = ()) -> list[Server]:
     return servers
 
 
+def _list_disk_names(spec: Obj) -> set[str]:
+    return {each["name"] for each in listed_in(spec, "volumes") if "persistentVolumeClaim" in each}
+
+
+def _list_statuses(pod: Obj) -> list[Obj]:
+    status = pod.get("status") or {}
+    return [*listed_in(status, "initContainerStatuses"), *listed_in(status, "containerStatuses")]
+
+
+def find_running_disk_user(pod: Obj) -> str:
+    """Return the name of any running container that has a claim, even an init container or a reader, or ""."""
+    spec = pod["spec"]
+    disks, running = _list_disk_names(spec), {c["name"] for c in _list_statuses(pod) if "running" in c.get("state", {})}
+    for container in (*listed_in(spec, "containers"), *listed_in(spec, "initContainers")):
+        mounts = (*listed_in(container, "volumeMounts"), *listed_in(container, "volumeDevices"))
+        if container["name"] in running and any(each["name"] in disks for each in mounts):
+            return str(container["name"])
+    return ""
+
+
+def find_runtime_error(pod: Obj) -> str:
+    """Return why the container runtime has failed to create or start a container, or ""."""
+    for status in _list_statuses(pod):
+        state, last = status.get("state") or {}, status.get("lastState") or {}
+        ended = {} if "running" in state else state.get("terminated") or last.get("terminated") or {}
+        for each in (state.get("waiting") or {}, ended):
+            if each.get("reason") in _RUNTIME_ERRORS:
+                return str(each.get("message") or each["reason"])
+    return ""
+
+
 def count_restarts(pod: Obj) -> int:
-    return sum(int(each.status.get("restartCount") or 0) for each in list_servers(pod))
+    return sum(each.restarts for each in list_servers(pod))
 
 
 def is_probed(pod: Obj) -> bool:

@@ -254,7 +254,10 @@ class NodeObservations:
         Without a hamgrd such a node counts as lost, but its protected pods may serve.
         """
         obj = self.node_object(node) or {}
-        return bool(kube_nodes.runtime_trouble(obj) or kube_nodes.may_recover(obj)) and self.is_reporting(node)
+        if not (kube_nodes.runtime_trouble(obj) or kube_nodes.may_recover(obj)) or not self.is_reporting(node):
+            return False
+        contact = None if self._kubelets is None else self._kubelets.look(obj)
+        return contact is None or contact.silent_for_s is None  # otherwise it has crashed since
 
     def is_machine_reachable(self, node: str, within_s: float) -> bool:
         """`kubelet_lives`, unless its port has fallen silent for this daemon. From any thread."""
@@ -293,7 +296,8 @@ class NodeObservations:
             return False
         if contact is not None and contact.silent_for_s is not None:
             age_s = self._leases.previous_age_s(node)
-        return age_s < min(within_s, self.seen_for_s()) or (contact is not None and contact.answers)
+        has_answered = contact is not None and contact.answers
+        return age_s < min(within_s, self.seen_for_s()) or has_answered or self.is_only_sick(node)
 
     def explain_life(self, node: str) -> str:
         """Return why the node may be alive; empty if its hamgrd, Lease and kubelet are all silent. From any thread."""

@@ -60,6 +60,8 @@ class Failovers:
         self._latest: dict[str, FenceRecord] = {}  # the leader takes a fence's progress only between two plans
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node
         self._due_at = -inf
+        self._asked: set[str] = set()  # the UIDs of the pods that are to be moved unless their servers answer
+        self.acquitted_nodes: set[str] = set()
 
     @property
     def are_running(self) -> bool:
@@ -97,6 +99,7 @@ class Failovers:
                 self._begin(placement.name, placement.node, placement.claims)
         has_changed, subjects = self._observe_outages(holders), []
         self._parts.unkillable.clear()
+        self._asked.clear()
         for failover in self._list_open():
             before = failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since
             try:
@@ -104,6 +107,9 @@ class Failovers:
             except Exception:  # one odd object must not stop the other failovers
                 log.exception("failover_step_failed", workload=failover.workload)
             has_changed |= before != (failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since)
+        self._moves.leave_unready_nodes(holders, self._list_open())
+        self.acquitted_nodes = self._moves.list_acquitted_nodes(self._list_open(), holders.records)
+        self._watch.ask(frozenset(self._asked))
         self._reports.follow(subjects)
         self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
         self._due_at = self._parts.clock() + _PAUSE_PER_WORK * max(self._parts.clock() - began - 0.01, 0.0)
@@ -182,8 +188,10 @@ class Failovers:
         if not failover.is_observed:
             self._next_pods[failover.workload, failover.source] = facts.pod if failover.is_down else None
         fault = step.fault if step.fault and step.fault.is_due else None
-        if patient and fault and fault.cause in (Cause.UNKILLABLE, Cause.RUNTIME):
+        if patient and fault and not fault.can_stop_pod:
             self._parts.unkillable.add(uid_of(patient))
+        if patient and step.fault and step.fault.cause is not Cause.WORKLOAD and (fault or step.fault.awaits_dial):
+            self._asked.add(uid_of(patient))
         failover.enter(step, now)
         has_gone_wrong = failover.is_planned and (fault is not None or now - failover.began >= FIRST_START_S)
         failover.is_planned &= not has_gone_wrong

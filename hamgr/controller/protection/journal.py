@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
@@ -80,6 +81,8 @@ class Journal:
             note = Note("Recovered", f"{name} is ready again on {node}", "Normal")
         else:
             note = Note("FailedOver", f"{name} has failed over from {source} to {node}", "Normal")
+        if "unanswered_since" in end:
+            note = replace(note, message=f"{note.message}, but does not answer hamgr, so it may still be down")
         self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=dict(failover.spent), **end)
         if not failover.is_observed:
             self._remember(name, self._parts.now(), source, node)

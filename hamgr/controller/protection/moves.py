@@ -17,18 +17,18 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders
 from hamgr.controller.protection.kube_reports import KubeReports
+from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.service_watch import ServiceWatch
-from hamgr.controller.protection.symptoms import Cause, Fault, Symptoms
+from hamgr.controller.protection.sightings import name_server
+from hamgr.controller.protection.symptoms import KILL_MARGIN_S, Cause, Fault, Symptoms, diagnose
 from hamgr.fencer.history import MOVES_WINDOW_S
 from hamgr.fencer.levels import stop, volume
 from hamgr.fencer.reasons import SICK_NODE, reason
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.topology import LevelConfig
-from hamgr.kube.nodes import condition, may_recover, runtime_trouble
-from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, uid_of
+from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import grace_of, has_run, node_of
-from hamgr.kube.sick_taint import explain_bad_condition
+from hamgr.kube.pods import address_of, ended_cleanly, grace_of, has_ended, has_run, node_of
 from hamgr.kube.volumes import Attachment, attachment_of, claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.recovery_setting import explain_report_only
@@ -38,7 +38,6 @@ from hamgr.protection.workloads import Placement, Workload
 MOST_MOVES = 3  # within MOVES_WINDOW_S
 FIRST_PAUSE_S = 30.0  # between two moves; it doubles
 CURED_S = 600.0  # a pod that has served for so long after a move has a new fault
-_LONGEST_STOP_S, _STOP_MARGIN_S = 30.0, 5.0
 _API_BACK_S = 30.0  # after an outage of the API server, the kubelets' reports are late
 
 
@@ -55,6 +54,7 @@ class Moves:
     ) -> None:
         self._parts, self._leader, self._catalog = parts, leader, catalog
         self._watch, self._sightings, self._reports = watch, watch.sightings, reports
+        self._unreached: dict[tuple[str, str], Failover] = {}  # by workload and node
 
     def find_placement(self, failover: Failover, workload: Workload) -> Placement | None:
         """Return what the failover has on the node that holds its disks, or else on its pod's node."""
@@ -81,47 +81,85 @@ class Moves:
             return None
         pod = max(placement.users, key=lambda each: (has_run(each), is_terminating(each)), default=None)
         attachments, moves = self._list_attachments(placement, placement.claims), self._list_moves(failover, records)
-        node_fault = self._find_node_fault(node)
-        runs = pod and (uid_of(pod), [each.running_since is None for each in list_servers(pod)])
-        stage = node, runs, [(each.uid, each.attached) for each in attachments], len(moves), node_fault is None
-        if stage != failover.stage:
+        failure = self._sightings.unanswered.get(uid_of(pod)) if pod else None
+        down_since = min(failover.began, failure.since) if failure else failover.began
+        node_fault = find_node_fault(parts, self._sightings, node, down_since)
+        runs = pod and (uid_of(pod), is_terminating(pod), [each.running_since is None for each in list_servers(pod)])
+        disks = [(each.uid, each.attached) for each in attachments]
+        if (stage := (node, runs, disks, len(moves), node_fault and node_fault.is_unready)) != failover.stage:
             failover.stage, failover.stage_since = stage, parts.clock()
         volumes = tuple(map(name_of, placement.find_volumes(cache).values()))
-        service = self._watch.find_service(workload.id, pod) if pod else None
-        trial = next((each for each in moves if _read_cause(each) in (Cause.UNKNOWN, Cause.MOUNT)), None)
-        is_cured = service is not None and service.longest_s >= CURED_S
         last = next((each for each in moves[:1] if each.target.node == node and failover.is_recent(each)), None)
+        was_stopped = last is not None and last.outcome is Outcome.SUCCEEDED and last.level.level == stop.LEVEL.name
         others = (each for each in workload.pods if node_of(each) not in ("", node))
-        unanswered = self._sightings.unanswered.get(uid_of(pod)) if pod else None
-        return Symptoms(
+        seen = Symptoms(
             node=node,
             pod=pod,
             now=parts.now(),
             down_since=failover.began,
             unchanged_s=parts.clock() - failover.stage_since,
-            events=self._reports.list_events(pod) if pod else (),
-            unanswered=unanswered if unanswered and not unanswered.excuse else None,
+            unanswered=failure if failure and not failure.excuse else None,
             node_fault=node_fault,
             disks=tuple(view for pv, view in parts.observations.host(node).disks.items() if pv in volumes),
             volumes=volumes,
             attachments=attachments,
             is_awaited=pod is not None or any(not placement.claims.isdisjoint(claims_of(each)) for each in others),
-            crashes=count_restarts(pod) - service.restarts if pod and service else None,
-            moved_from=trial.target.node if trial and not is_cured and _has_replaced(trial, pod) else "",
-            was_stopped=last is not None and last.outcome is Outcome.SUCCEEDED and last.level.level == stop.LEVEL.name,
+            was_stopped=was_stopped,
+            orphan_grace_s=0.0 if was_stopped or pod else self._measure_orphan_grace_s(placement),
+        )
+        return self._add_history(seen, workload, pod, moves) if pod else seen
+
+    def _add_history(self, seen: Symptoms, workload: Workload, pod: Obj, moves: Sequence[FenceRecord]) -> Symptoms:
+        service, sightings = self._watch.find_service(workload.id, pod), self._sightings
+        is_cured = service is not None and service.longest_s >= CURED_S
+        trials = [] if is_cured else [each for each in moves if _has_replaced(each, pod)]
+        left = [each for each in trials if each.target.node != seen.node]
+        crashed_on = [each.target.node for each in trials if _read_cause(each) in (Cause.UNKNOWN, Cause.MOUNT)]
+        restarts = service.restarts if service else 0 if seen.node in crashed_on else None  # it got the same mount
+        is_excused = seen.unanswered is None and uid_of(pod) in sightings.unanswered
+        has_port = bool(address_of(pod)) and pod["status"].get("phase") == "Running"
+        return replace(
+            seen,
+            events=self._reports.list_events(pod),
+            crashes=None if restarts is None else count_restarts(pod) - restarts,
+            moved_from=next((node for node in crashed_on if node != seen.node), ""),
+            is_dialed=has_port and name_server(pod) in sightings.reached and not is_excused,
+            answered_at=sightings.answered_at.get(uid_of(pod), 0.0),
+            failed_starts={str(each.reason.data.get("step")): each.target.node for each in left},
         )
 
-    def _find_node_fault(self, name: str) -> Fault | None:
-        node = self._catalog.cache.get(NODE, name) or {}
-        if self._sightings.pod_networks.get(name) is False:
-            return Fault(Cause.POD_NETWORK, f"no pod on {name} answers, while pods on another node do")
-        if runtime_trouble(node) and (trouble := self._parts.observations.host(name).kubelet):
-            return Fault(Cause.RUNTIME, f"node {name} is NotReady, because {trouble}")
-        if why := explain_bad_condition(node):
-            return Fault(Cause.NODE, f"node {name} is sick: {why}")
-        if may_recover(node) and not self._parts.observations.is_recovering(name):
-            return Fault(Cause.NODE, f"node {name} is NotReady: {condition(node, 'Ready').get('message')}")
-        return None
+    def _measure_orphan_grace_s(self, placement: Placement) -> float:
+        """A forced deletion removes the pod's object, but its server may still be shutting down."""
+        gone = (pod for pod in self._catalog.cache.list_departed(POD) if node_of(pod) == placement.node)
+        own = (pod for pod in gone if namespace_of(pod) == placement.namespace and placement.claims & {*claims_of(pod)})
+        last = max(own, key=lambda pod: parse_time(pod["metadata"].get("creationTimestamp")), default=None)
+        return 0.0 if last and ended_cleanly(last) else grace_of(last or placement.describe_pods()[0])
+
+    def leave_unready_nodes(self, holders: Holders, others: Collection[Failover]) -> None:
+        """Move the Ready pods that hamgr has never reached off a hung runtime, which keeps their status as it was.
+
+        Nothing shows whether they serve, so no outage is on record until the move begins. others: all open failovers.
+        """
+        before, self._unreached, nodes = self._unreached, {}, self._parts.observations.read_nodes()
+        for node in sorted(nodes.labels.keys() - nodes.ready - holders.dead_nodes):
+            for placement in self._catalog.list_placements(node):
+                if any(each.workload == placement.name and each.claims & placement.claims for each in others):
+                    continue
+                new = Failover(placement.name, node, set(placement.claims), self._parts.now())
+                suspect = self._unreached[placement.name, node] = before.get((placement.name, node), new)
+                seen = self.gather_symptoms(suspect, placement.workloads[0], placement, holders.records)
+                fault = diagnose(seen) if seen else None
+                is_hung = fault is not None and fault.is_due and fault.cause is Cause.RUNTIME
+                if fault and is_hung and not self.explain_hold(suspect, placement, fault, holders, others):
+                    self.begin(suspect, placement, fault, holders)
+
+    def list_acquitted_nodes(self, failovers: Collection[Failover], records: Sequence[FenceRecord]) -> set[str]:
+        """Return the nodes that were blamed for a failed start which has then followed the pod to another node."""
+        followed = (
+            each for each in failovers if (fault := each.step.fault) and fault.step and fault.cause is Cause.WORKLOAD
+        )
+        moves = (move for each in followed for move in self._list_moves(each, records))
+        return {each.target.node for each in moves if _read_cause(each) == Cause.FAILED_START}
 
     def _list_moves(self, failover: Failover, records: Sequence[FenceRecord]) -> list[FenceRecord]:
         """Return the workload's moves since the last `hamgr cleanup`, newest first."""
@@ -137,7 +175,7 @@ class Moves:
         if why := next(filter(None, (explain_report_only(each, options) for each in placement.workloads)), ""):
             return f"{why}{_offer_fence(placement)}"
         if fault.cause is not Cause.NO_UNMOUNT_AFTER_STOP and (
-            why := self._explain_wide_fault(placement.node, fault, others)
+            why := self._explain_wide_fault(failover, placement.node, fault, others)
             or self._explain_limit(failover, holders.records)
         ):
             return why
@@ -150,10 +188,10 @@ class Moves:
         refusal = holders.ask_guard(placement.node)
         return "" if refusal is None or refusal.code == "fences-failed" else str(refusal)
 
-    def _explain_wide_fault(self, node: str, fault: Fault, others: Collection[Failover]) -> str:
+    def _explain_wide_fault(self, failover: Failover, node: str, fault: Fault, others: Collection[Failover]) -> str:
         nodes = list(map(name_of, self._catalog.cache.list(NODE)))
         faults = [(each.node, each.step.fault) for each in others if not each.is_planned]
-        faults += ((name, self._find_node_fault(name)) for name in nodes)
+        faults += ((name, find_node_fault(self._parts, self._sightings, name, failover.began)) for name in nodes)
         struck = sorted({node, *(name for name, other in faults if other and other.cause is fault.cause)})
         is_wide = len(struck) > 1 and 2 * len(struck) > len(nodes)
         return f"most nodes have this fault ({some_of(struck)})" if is_wide else ""
@@ -173,20 +211,19 @@ class Moves:
         return ""
 
     def _choose_levels(self, placement: Placement, fault: Fault) -> tuple[LevelConfig, ...]:
-        """No level may end the node's other pods. A clean stop comes first, because it keeps even unsynced writes."""
+        """Stop the pod cleanly, and detach only after its grace period. No level may end the node's other pods."""
         configured = self._leader.fences.config.levels_for(placement.node)
         detach = tuple(each for each in configured if each.level == volume.LEVEL.name)
-        may_stop = fault.can_stop_pod or (fault.cause is Cause.FAILED_START and not detach)
-        if not (may_stop and placement.users):
+        running = [pod for pod in placement.users if not (is_terminating(pod) or has_ended(pod))]
+        if not running or not (detach or fault.can_stop_pod):
             return detach
-        grace_s = min(max(map(grace_of, placement.users)), _LONGEST_STOP_S)
-        return (LevelConfig(stop.LEVEL.name, timeout_s=grace_s + _STOP_MARGIN_S), *detach)
+        return (LevelConfig(stop.LEVEL.name, timeout_s=max(map(grace_of, running)) + KILL_MARGIN_S), *detach)
 
     def begin(self, failover: Failover, placement: Placement, fault: Fault, holders: Holders) -> None:
         if isinstance(protected := holders.find_target(failover, placement), str):
             return
         target = replace(make_workload_target(self._parts, placement, protected), ordered=True)
-        why = reason(SICK_NODE, workloads=placement.name, cause=str(fault.cause), why=fault.text)
+        why = reason(SICK_NODE, workloads=placement.name, cause=str(fault.cause), why=fault.text, step=fault.step)
         levels = self._choose_levels(placement, fault)
         holders.records.insert(0, self._leader.fences.fence_pod(target, why, self._parts.settings.node, levels))
 

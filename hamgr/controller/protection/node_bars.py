@@ -5,7 +5,7 @@ The taint is the only record. It has the cause and the time, so a bar outlasts a
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 
 from hamgr.api.status import Finding
@@ -40,12 +40,17 @@ class NodeBars(Chore):
         self._find_stale_mount = find_stale_mount
         self._marked = Memo[set[str]]()
         self._failed_starts: set[str] = set()  # nodes that have yet to get their taint
+        self._acquitted: Collection[str] = ()
         self._may_bar: bool | None = None  # None: the taints stay as they are
         self._is_wanted = Memo[bool]()
         self._reported = self.findings
 
-    def advance(self) -> bool:
-        """Note whether hamgr may move any workload. Return whether the findings have changed."""
+    def advance(self, acquitted: Collection[str] = ()) -> bool:
+        """Note whether hamgr may move any workload. Return whether the findings have changed.
+
+        acquitted: nodes that were blamed for a failed start which was not their fault.
+        """
+        self._acquitted = acquitted
         cluster, workloads = self._parts.cluster, self._catalog.list_workloads()
         if cluster.file is None:
             self._may_bar = None if workloads else False
@@ -69,6 +74,7 @@ class NodeBars(Chore):
         names = sorted(marked.union(self._failed_starts, self._sightings.pod_networks))
         nodes = [node for name in names if (node := cache.get(NODE, name))]
         self.findings = tuple(finding for node in nodes for finding in _report(node))
+        self.notices = tuple(notice for node in nodes for notice in _report_old_condition(node))
         for node in nodes if self._may_bar is not None else ():
             with suppress(Conflict, NotFound):
                 if (value := self._choose_value(node)) != find_sick_taint(node).get("value", ""):
@@ -91,9 +97,16 @@ class NodeBars(Chore):
             return ""
         if works is False or (value == sick_taint.POD_NETWORK and works is None and is_recent):
             return sick_taint.POD_NETWORK
-        if name_of(node) in self._failed_starts or (value == sick_taint.FAILED_START and is_recent):
+        is_blamed = name_of(node) in self._failed_starts or (value == sick_taint.FAILED_START and is_recent)
+        if is_blamed and name_of(node) not in self._acquitted:
             return sick_taint.FAILED_START
-        return sick_taint.CONDITION if explain_bad_condition(node) else ""
+        return sick_taint.CONDITION if explain_bad_condition(node, since=self._parts.now() - BAR_S) else ""
+
+
+def _report_old_condition(node: Obj) -> Iterator[Finding]:
+    if not find_sick_taint(node) and (why := explain_bad_condition(node)):
+        text = f"node {name_of(node)} is the last choice for failovers, because {why}. Check or reboot the node"
+        yield Finding("node-condition", text, node=name_of(node))
 
 
 def _report(node: Obj) -> Iterator[Finding]:
@@ -104,4 +117,5 @@ def _report(node: Obj) -> Iterator[Finding]:
                 f"Check its CSI and network plugins. The taint ends after {BAR_S / 60:g} minutes, or with "
                 f"`kubectl taint node {name} {SICK}-`"
             )
-        yield Finding("node-sick", f"failovers avoid node {name} (taint {SICK}), because {why}. {remedy}", node=name)
+        text = f"node {name} is the last choice for failovers (taint {SICK}), because {why}. {remedy}"
+        yield Finding("node-sick", text, node=name)

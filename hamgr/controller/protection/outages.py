@@ -15,6 +15,7 @@ from hamgr.controller.protection.outage_start import OutageStart, find_outage_st
 from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
 from hamgr.controller.protection.steps import Owner
 from hamgr.controller.protection.view import is_serving
+from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import NODE, POD, Obj, is_terminating, name_of, namespace_of, uid_of
@@ -67,17 +68,22 @@ class Outages:
         users = {claim: pod for pod in serving for claim in claims_of(pod)}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
         if workload is not None and failover.is_down and not was_down:
-            cause = _CAUSES[holders.losses.get(failover.source)]
+            cause = _CAUSES[holders.losses.get(failover.source)].format(failover.source)
             unasked = {"unasked": True} if failover.source in holders.losses else {}
             start = self._describe_start(failover, workload)
-            self._journal.record_down(failover, workload, cause.format(failover.source), **start, **unasked)
+            if move := next((e for e in taking if e.reason.code == SICK_NODE and failover.is_recent(e)), None):
+                cause, unasked = str(move.reason.data["why"]), {"unasked": True}
+                start = {"since": round(move.started_at, 3), "since_by": "its move began", "bound": False}
+            self._journal.record_down(failover, workload, cause, **start, **unasked)
         elif was_down and not failover.is_down and not wanted:
             self._journal.record_up(failover, workload, "")
         elif was_down and not failover.is_down:
             pod, own = users[min(wanted)], filter(failover.is_recent, taking)
             proving = [each for each in own if each.proofs or _has_released(each, wanted)]
             is_proved = self._have_old_pods_stopped(failover, namespace_of(pod), proving)
-            self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, probed=is_probed(pod))
+            failure = self._watch.sightings.unanswered.get(uid_of(pod))
+            end = {"probed": False, "unanswered_since": failure.since} if failure else {"probed": is_probed(pod)}
+            self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, **end)
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
         failover.is_inherited = False

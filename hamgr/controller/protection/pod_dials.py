@@ -1,12 +1,10 @@
-"""Finds out whether protected pods accept connections.
+"""Finds out whether the servers of protected pods answer. An answer forbids a move; a failure alone causes none.
 
-A server gets one connection after each start, one an hour, and more only while its pod or node is suspected. Between
-those, the pods are asked in turn at a closed port, which their servers do not notice.
+A server gets one connection after each start, one an hour, and more only while its pod or node is suspected.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,7 +14,7 @@ from hamgr.api.status import Finding, some_of
 from hamgr.cluster.memo import Memo
 from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
-from hamgr.controller.protection.pod_networks import Dial, has_address, is_lost
+from hamgr.controller.protection.pod_networks import Dial, is_lost
 from hamgr.controller.protection.sightings import Reached, Sightings, Unanswered, name_run, name_server
 from hamgr.kube.affinity import matches_selector
 from hamgr.kube.at_once import AT_ONCE, at_once
@@ -25,11 +23,11 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Heard
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NETWORK_POLICY, NODE, SERVICE, Obj, fingerprint, labels_of, name_of, namespace_of, uid_of
-from hamgr.kube.pod_ports import CLOSED_PORT, dial_pod
+from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.servers import find_port
+from hamgr.protection.servers import find_port, is_probed
 from hamgr.protection.workloads import Workload
 from hamgr.store.errors import Unreadable
 from hamgr.store.shared import StoredRecord
@@ -40,11 +38,11 @@ _RARELY_S = 3600.0
 _SUSPECTED_S, _MANY, _STILL_SUSPECTED_S = 10.0, 30, 60.0  # between accepted connections, before and after so many
 _RETRY_SHARE, _LONGEST_RETRY_S = 0.1, 5.0  # the pause after a failure grows with the failure's age
 _NEVER_REACHED_S = 300.0  # the longest such pause for a port that has never answered
-_KNOCKS = 4  # in one round
-_KNOCK_AGAIN_S = 120.0  # after a knock has failed although the server answers
 _SHORTLY_S = 15.0
 _POLICIES_LAST_S = 5.0
-_EXCUSED_S = 600.0  # then hamgr takes the NetworkPolicy as intended, and forgets that the port ever answered
+_UNEXPLAINED_S = 240.0  # by then a kubelet has reported a hung runtime
+_UNEXPLAINED = "its node was sound when this began, and a firewall may block only hamgr"
+_EXCUSED_S = 600.0  # then hamgr assumes that only its own connections fail, and forgets that the port ever answered
 
 
 @dataclass(eq=False, slots=True)
@@ -59,7 +57,9 @@ class _Target:
     accepted: int = 0  # connections since its last quiet hour
     failing_since: float | None = None
     failure: Unanswered | None = None
-    knock_failed_at: float = -inf  # a NetworkPolicy may admit only the server's port
+    is_unexplained: bool = (
+        False  # it has failed for so long on a sound node that no later fault of the node is the cause
+    )
 
 
 class PodDials(Chore):
@@ -83,7 +83,6 @@ class PodDials(Chore):
         self._reached: dict[str, Reached] = {}
         self._followed: list[Workload] = []
         self._targets: dict[str, _Target] = {}  # by pod UID
-        self._to_knock: deque[str] = deque()
         self._policies: dict[str, tuple[float, list[Obj] | None]] = {}  # by namespace; None: they may not be read
         self._ailing = Memo[set[str]]()
 
@@ -102,7 +101,7 @@ class PodDials(Chore):
             self._connect(suspected)
         finally:
             self._publish()
-        if self._knock() or self._sightings.unanswered:
+        if self._sightings.unanswered:
             self.pause_s = _BUSY_S
         if self._reached != self._stored:
             self._record.update(lambda _: {name: list(each) for name, each in self._reached.items()})
@@ -118,8 +117,8 @@ class PodDials(Chore):
         return reached
 
     def _list_ailing_nodes(self) -> set[str]:
-        nodes = self._catalog.cache.list(NODE)
-        return {name_of(node) for node in nodes if ready(node) is False or explain_bad_condition(node)}
+        nodes, since = self._catalog.cache.list(NODE), self._parts.now() - _EXCUSED_S
+        return {name_of(node) for node in nodes if ready(node) is False or explain_bad_condition(node, since)}
 
     def _follow_pods(self) -> None:
         if (workloads := self._catalog.list_workloads()) is self._followed:
@@ -128,7 +127,7 @@ class PodDials(Chore):
         for pod in (pod for each in workloads for pod in each.list_server_pods()):
             target = before.get(uid_of(pod))
             if target is None or target.pod is not pod:
-                if not has_address(pod):
+                if not address_of(pod) or pod["status"].get("phase") != "Running":
                     continue
                 run, reached = name_run(pod), self._reached.get(name_server(pod))
                 if target is None or target.run != run:
@@ -142,45 +141,31 @@ class PodDials(Chore):
             kept.update(name_server(each.pod) for each in self._targets.values())
             self._reached = {name: each for name, each in self._reached.items() if name in kept}
 
-    def _is_worth_asking(self, target: _Target) -> bool:
-        """The kubelet already reports an unready pod, and a lost node would only cost a timeout."""
-        return is_ready(target.pod) and not is_lost(self._parts, node_of(target.pod))
-
-    def _knock(self) -> bool:
-        """Ask the next pods at a closed port. Return whether one has fallen silent."""
-        self._to_knock = self._to_knock or deque(self._targets)
-        uids = [self._to_knock.popleft() for _ in range(min(_KNOCKS, len(self._to_knock)))]
-        for target in filter(None, map(self._targets.get, uids)):
-            now = self._parts.now()
-            is_reached = target.failing_since is None and name_server(target.pod) in self._reached
-            if not (is_reached and now - target.knock_failed_at >= _KNOCK_AGAIN_S and self._is_worth_asking(target)):
-                continue
-            if self._dial(address_of(target.pod), CLOSED_PORT) in (Heard.ANSWER, Heard.REFUSAL):
-                target.answered_at, target.knock_failed_at = now, -inf
-                continue
-            is_news, target.knock_failed_at = target.knock_failed_at == -inf, now
-            target.due_at = 0.0 if is_news else target.due_at
-            return is_news
-        return False
-
     def _connect(self, suspected_nodes: Collection[str]) -> None:
-        now, probe_events, inherited = self._parts.now(), self._sightings.probe_events, self._sightings.inherited
+        now, sightings = self._parts.now(), self._sightings
+
+        def is_suspected(target: _Target) -> bool:
+            return node_of(target.pod) in suspected_nodes or uid_of(target.pod) in sightings.asked
 
         def is_due(uid: str, target: _Target) -> bool:
-            if now >= target.due_at or target.dialed_at < inherited.get(uid, -inf):
+            if now >= target.due_at or target.dialed_at < sightings.inherited.get(uid, -inf):
                 return True
-            has_failed_probe = any(each.last_at > target.dialed_at for each in probe_events.get(uid, ()))
-            is_suspected = has_failed_probe or (bool(suspected_nodes) and node_of(target.pod) in suspected_nodes)
+            has_failed_probe = any(each.last_at > target.dialed_at for each in sightings.probe_events.get(uid, ()))
             pause_s = _SUSPECTED_S if target.accepted < _MANY else _STILL_SUSPECTED_S
-            return is_suspected and target.failing_since is None and now - target.dialed_at >= pause_s
+            return now - target.dialed_at >= pause_s and (has_failed_probe or is_suspected(target))
 
-        due = [each for uid, each in self._targets.items() if is_due(uid, each) and self._is_worth_asking(each)]
+        due = []
+        for uid, target in self._targets.items():
+            if not (is_ready(target.pod) or is_suspected(target)):  # the kubelet already reports it
+                target.due_at, target.failing_since, target.failure = 0.0, None, None
+            elif is_due(uid, target) and not is_lost(self._parts, node_of(target.pod)):
+                due.append(target)
         due.sort(key=lambda each: (name_server(each.pod) not in self._reached, each.dialed_at))
         ports = {each: port for each in due[:AT_ONCE] if (port := self._find_port(each))}
         policies = {each: self._list_policies(each.pod) for each in ports}  # first, because this can fail
         answers = at_once(lambda each: self._dial(address_of(each.pod), ports[each]), ports)
         for (target, port), heard in zip(ports.items(), answers, strict=True):
-            self._note_answer(target, port, heard, policies[target], now)
+            self._note_answer(target, port, heard, policies[target], now, is_suspected(target))
 
     def _find_port(self, target: _Target) -> int | None:
         name = name_server(target.pod)
@@ -193,7 +178,13 @@ class PodDials(Chore):
         return port
 
     def _note_answer(
-        self, target: _Target, port: int, heard: Heard | None, policies: list[Obj] | None, began: float
+        self,
+        target: _Target,
+        port: int,
+        heard: Heard | None,
+        policies: list[Obj] | None,
+        began: float,
+        is_suspected: bool,
     ) -> None:
         name = name_server(target.pod)
         digest = fingerprint([each["spec"] for each in policies])[:8] if policies else ""
@@ -201,17 +192,20 @@ class PodDials(Chore):
         target.dialed_at = began
         if heard is Heard.ANSWER:
             self._reached[name] = Reached(port, target.run, digest)
-            target.knock_failed_at = -inf if target.failure else target.knock_failed_at
             target.answered_at, target.due_at = began, began + _RARELY_S
             target.failing_since = target.failure = None
             return
+        target.is_unexplained &= target.failing_since is not None
         target.failing_since = since = target.failing_since or began
         excuse = "hamgrd could not open a socket" if heard is None else ""
         if policies is None:
             excuse = "hamgrd may not list the NetworkPolicies that could be the cause"
         elif policies and name in self._reached and self._reached[name].policies != digest:
             excuse = f"NetworkPolicy {some_of(list(map(name_of, policies)))} is new or has changed"
-        if excuse and began - since > _EXCUSED_S:
+        elif is_ready(target.pod) and not is_suspected and began - since > _UNEXPLAINED_S:
+            target.is_unexplained = True
+        excuse = excuse or (_UNEXPLAINED if target.is_unexplained else "")
+        if excuse and began - since > _EXCUSED_S and (excuse != _UNEXPLAINED or policies or is_probed(target.pod)):
             self._reached.pop(name, None)
         if name in self._reached:
             answered_at = target.answered_at if since - target.answered_at < _SHORTLY_S else None
@@ -236,6 +230,7 @@ class PodDials(Chore):
     def _publish(self) -> None:
         sightings = self._sightings
         unanswered = {uid: each.failure for uid, each in self._targets.items() if each.failure}
+        sightings.answered_at = {uid: each.answered_at for uid, each in self._targets.items() if each.answered_at > 0}
         if unanswered != sightings.unanswered or self._reached != sightings.reached:
             sightings.reached, sightings.unanswered = dict(self._reached), unanswered
             self._parts.wake()

@@ -1,9 +1,8 @@
-"""Tests whether a suspected node's pod network works, by comparing its pods with those of a third node."""
+"""Tests whether a suspected node's pod network works, by comparing hamgr's own pods there and on a third node."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
-from itertools import islice
+from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 from hamgr.cluster.membership import MembershipState
@@ -11,13 +10,11 @@ from hamgr.cluster.memo import Memo
 from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.sightings import Sightings
-from hamgr.kube.at_once import at_once
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Heard
-from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NODE, Obj, is_terminating, labels_of, name_of, namespace_of
-from hamgr.kube.pod_ports import CLOSED_PORT, dial_pod
+from hamgr.kube.objects import NODE, Obj, is_terminating, labels_of, listed_in, name_of
+from hamgr.kube.pod_ports import CLOSED_PORT, reach_pod
 from hamgr.kube.pods import address_of, on_node
 from hamgr.kube.sick_taint import POD_NETWORK, find_sick_taint
 
@@ -27,7 +24,6 @@ _FIRST_S = 2.0  # by then a crashed machine's kubelet has failed to answer
 _BOOT_S = 60.0  # after a reboot, the pods' status has their old addresses for a while
 _LIST_AGAIN_S = 10.0
 _MOST_NODES = 8
-_MOST_PODS = 8  # that are asked on one node
 _MOST_THIRD_NODES = 2
 
 
@@ -42,7 +38,7 @@ class PodNetworks(Chore):
 
     pause_s = 1.0
 
-    def __init__(self, parts: Parts, kube: Kube, cache: Cache, sightings: Sightings, dial: Dial = dial_pod) -> None:
+    def __init__(self, parts: Parts, kube: Kube, cache: Cache, sightings: Sightings, dial: Dial = reach_pod) -> None:
         super().__init__()
         self._parts, self._kube, self._cache, self._sightings, self._dial = parts, kube, cache, sightings, dial
         self._barred = Memo[set[str]]()
@@ -66,7 +62,7 @@ class PodNetworks(Chore):
         return {name_of(node) for node in self._cache.list(NODE) if find_sick_taint(node).get("value") == POD_NETWORK}
 
     def _test_nodes(self, suspected: set[str]) -> dict[str, bool]:
-        """Return whether a pod answers on each node. Leave out those whose silence proves nothing. Raises KubeError.
+        """Return whether hamgr's pod answers on each node, unless its silence proves nothing. Raises KubeError.
 
         The machine itself must have answered since the suspicion began. Otherwise the whole node is lost.
         """
@@ -83,35 +79,22 @@ class PodNetworks(Chore):
         return _Suspicion(now, now + _BOOT_S, boot_id) if is_away else known
 
     def _test_node(self, node: str, suspected: Collection[str]) -> bool | None:
-        """A namespace's policy can silence its pods everywhere, so a silent namespace must answer on a third node."""
-        parts, pods = self._parts, self._list_pods(node)
-        if self._is_any_answering(pods):
-            return True
-        has_hamgrd = any(map(_is_hamgrd, pods))
-        if node == parts.settings.node or (parts.observations.is_heard_by_peers(node) if has_hamgrd else len(pods) < 2):
+        parts = self._parts
+        if (works := self._reach_hamgrd(node)) is not False:
+            return works
+        if node == parts.settings.node or parts.observations.is_heard_by_peers(node):
             return None
-        namespaces = set(map(namespace_of, pods))
-        others = {name_of(each) for each in self._cache.list(NODE) if ready(each)} - {parts.settings.node, *suspected}
-        thirds = sorted(others, key=lambda each: each not in parts.observations.members)
-        for third in thirds[:_MOST_THIRD_NODES]:
-            if self._is_any_answering([pod for pod in self._list_pods(third) if namespace_of(pod) in namespaces]):
-                return False
-        return None
+        thirds = sorted(set(parts.observations.members) - {parts.settings.node, *suspected})
+        return False if any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])) else None
 
-    def _list_pods(self, node: str) -> list[Obj]:
+    def _reach_hamgrd(self, node: str) -> bool | None:
+        """Return None if no pod of hamgrd runs in the node's pod network."""
         now = self._parts.clock()
         self._listed = {name: each for name, each in self._listed.items() if now - each[0] < _LIST_AGAIN_S}
         if node not in self._listed:
-            pods = on_node(self._kube, node)
-            self._listed[node] = now, [pod for pod in pods if has_address(pod) and not pod["spec"].get("hostNetwork")]
-        return self._listed[node][1]
-
-    def _is_any_answering(self, pods: Sequence[Obj]) -> bool:
-        """Ask hamgrd first, then one pod of each namespace, then the rest."""
-        firsts = {id(pod) for pod in {namespace_of(pod): pod for pod in pods}.values()}
-        asked = islice(sorted(pods, key=lambda pod: (not _is_hamgrd(pod), id(pod) not in firsts)), _MOST_PODS)
-        heard = at_once(lambda pod: self._dial(address_of(pod), CLOSED_PORT), asked)
-        return Heard.ANSWER in heard or Heard.REFUSAL in heard
+            self._listed[node] = now, [pod for pod in on_node(self._kube, node) if _is_hamgrd(pod) and has_address(pod)]
+        heard = {self._dial(address_of(pod), _find_port(pod)) for pod in self._listed[node][1]}
+        return heard != {Heard.SILENCE} if heard - {None} else None
 
 
 def is_lost(parts: Parts, node: str) -> bool:
@@ -124,4 +107,9 @@ def has_address(pod: Obj) -> bool:
 
 
 def _is_hamgrd(pod: Obj) -> bool:
-    return labels_of(pod).get("app.kubernetes.io/component") == "hamgrd"
+    return labels_of(pod).get("app.kubernetes.io/component") == "hamgrd" and not pod["spec"].get("hostNetwork")
+
+
+def _find_port(pod: Obj) -> int:
+    ports = (port for each in listed_in(pod["spec"], "containers") for port in listed_in(each, "ports"))
+    return next((int(port["containerPort"]) for port in ports), CLOSED_PORT)

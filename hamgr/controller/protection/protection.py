@@ -91,7 +91,7 @@ class Protection:
         self._images.pull_for_replacements(self.failovers.list_waiting_pods())
         workloads = self._catalog.list_workloads()
         tainted, self._tainted = self._tainted, len(self._sweeper.list_tainted())
-        has_changed |= self._bars.advance() or self._tainted < tainted
+        has_changed |= self._bars.advance(self.failovers.acquitted_nodes) or self._tainted < tainted
         before, self._names = self._names, self._known.of((workloads,), lambda: {each.id for each in workloads})
         return has_changed or (before is not self._names and before != self._names)
 
@@ -128,6 +128,10 @@ class Protection:
             name = name_of(node)
             if self._parts.cluster_state.membership(name) in UP or name not in self._parts.cluster.nodes:
                 claim = self._sweeper.find_stale_mount(node)
-                until = "the fence has ended" if ready(node) else "it is Ready and its fence has ended"
+                until = (
+                    "its fence has ended and the disk has left"
+                    if ready(node)
+                    else "it is Ready and its fence has ended"
+                )
                 until = f"its kubelet has unmounted claim {claim}" if claim else until
                 yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)

@@ -10,14 +10,14 @@ import structlog
 
 from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.probe_watch import is_about_ready_run
-from hamgr.controller.protection.sightings import Sightings, name_server
-from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NODE, POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
+from hamgr.controller.protection.sightings import Sightings, name_run, name_server
+from hamgr.controller.protection.symptoms import KILL_MARGIN_S
+from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import PodState, is_of_job, is_ready, judge_pod, node_of
-from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
 from hamgr.protection.catalog import Catalog
@@ -81,8 +81,8 @@ class ServiceWatch:
         self._troubled: list[Workload] = []
         self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
         self._unserved_at: dict[tuple[str, str], float] = {}
-        self._undialed_at: dict[tuple[str, int], float] = {}  # by pod UID and restarts
-        self._confirmed: set[str] = set()  # pods that were found down, and have accepted no connection since
+        self._undialed_at: dict[str, float] = {}  # by run
+        self._cut_off: dict[str, str] = {}  # the runs that fell silent on a broken node and still are, by pod UID
         self.failed_pods: dict[str, str] = {}  # why each of these Ready pods does not serve, by UID
         self.findings: list[Finding] = []
 
@@ -109,19 +109,25 @@ class ServiceWatch:
         self.sightings.inherited = {**self.sightings.inherited, uid_of(pod): self._parts.now()}
         self._ask_pods()
 
+    def ask(self, pods: frozenset[str]) -> None:
+        """Have the servers of these pods dialed, whatever their status says."""
+        before, self.sightings.asked = self.sightings.asked, pods
+        if pods - before:
+            self._ask_pods()
+
     def is_back(self, pod: Obj) -> bool:
-        """Return whether a Ready pod ends an outage. One without a probe must first accept a connection, if it can."""
+        """Return whether a Ready pod ends an outage. A server that hamgr knows gets a moment to answer first."""
         if self._explain_failure(pod) or is_of_job(pod):
             return False
-        sightings, now = self.sightings, self._parts.now()
-        if failure := sightings.unanswered.get(uid_of(pod)):
-            was_down = uid_of(pod) in self._confirmed or uid_of(pod) in sightings.inherited
-            return bool(failure.excuse) or not (was_down or now - failure.since < _DOUBT_S)
-        if now - sightings.inherited.get(uid_of(pod), -inf) < _FIRST_LOOK_S:
+        sightings, now, uid = self.sightings, self._parts.now(), uid_of(pod)
+        if failure := sightings.unanswered.get(uid):
+            was_down = self._cut_off.get(uid) == name_run(pod) or uid in sightings.inherited
+            return bool(failure.excuse) or not (was_down or (now - failure.since < _DOUBT_S and not is_probed(pod)))
+        if now - sightings.inherited.get(uid, -inf) < _FIRST_LOOK_S:
             return False
-        if is_probed(pod) or name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
+        if name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
             return True
-        if (run := (uid_of(pod), count_restarts(pod))) not in self._undialed_at:
+        if (run := name_run(pod)) not in self._undialed_at:
             self._undialed_at[run] = now
             self._ask_pods()
         return now - self._undialed_at[run] >= _DOUBT_S
@@ -160,7 +166,7 @@ class ServiceWatch:
             except Exception:  # one odd object must not stop any failover
                 log.exception("workload_not_checked", workload=workload.id)
         self._troubled = [each for each in self._troubled if each.id not in self._sound]
-        self._confirmed = self._confirmed.union(self.failed_pods) & sightings.unanswered.keys()
+        self._cut_off = {uid: run for uid, run in self._cut_off.items() if uid in sightings.unanswered}
         self._undialed_at = self._undialed_at if self._troubled else {}
         return found
 
@@ -268,37 +274,32 @@ class ServiceWatch:
         return [each for each in self.sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
 
     def _find_kill(self, pod: Obj) -> PodEvent | None:
-        return next((each for each in self._list_probe_events(pod) if each.is_liveness_kill), None)
+        """A server that answers after the grace period was restarted, or its runtime never got the kill."""
+        grace_s = max((each.measure_grace_s(pod) for each in list_servers(pod)), default=0)
+        since = self.sightings.answered_at.get(uid_of(pod), 0.0) - grace_s - KILL_MARGIN_S
+        return next((e for e in self._list_probe_events(pod) if e.is_liveness_kill and e.last_at >= since), None)
 
     def _explain_failure(self, pod: Obj) -> str:
-        """Return why a Ready pod does not serve, or "".
-
-        A policy of the network plugin, which hamgr cannot read, may block hamgr alone. So a failed connection to a
-        server that the kubelet's probe vouches for needs a second sign.
-        """
-        if kill := self._find_kill(pod):
+        """Return why a Ready pod does not serve, or "". A failed connection counts only on a broken node."""
+        if uid_of(pod) in self.sightings.probe_events and (kill := self._find_kill(pod)):
             return f"container {kill.container} of pod {name_of(pod)} has failed its liveness probe"
         failure = self.sightings.unanswered.get(uid_of(pod))
-        if failure is None or failure.excuse:
+        if (
+            not failure
+            or failure.excuse
+            or not find_node_fault(self._parts, self.sightings, node_of(pod), failure.since)
+        ):
             return ""
-        if not failure.is_refused:
-            is_cut_off = self.sightings.pod_networks.get(node_of(pod)) is False
-            return f"pod {name_of(pod)} does not answer on port {failure.port}" if is_cut_off else ""
-        node = self._catalog.cache.get(NODE, node_of(pod)) or {}
-        is_vouched_for = is_probed(pod) and not self._list_probe_events(pod)
-        if is_vouched_for and ready(node) and not explain_bad_condition(node):
-            return ""
-        return f"pod {name_of(pod)} refuses connections on port {failure.port}"
+        self._cut_off[uid_of(pod)] = name_run(pod)
+        return f"pod {name_of(pod)} does not answer on port {failure.port}"
 
     def _report_doubts(self, workload: Workload, pod: Obj) -> Iterator[Finding]:
         name, node, failure = workload.id, node_of(pod), self.sightings.unanswered.get(uid_of(pod))
         if failure is not None and self._parts.now() - failure.since >= _DOUBT_S:
-            why = f"it cannot confirm, by pods on a third node and by its peers, that the fault is on {node}"
-            if failure.is_refused or self.sightings.pod_networks.get(node):
-                why = f"nothing implicates node {node}"
+            why = failure.excuse or f"nothing shows that node {node} is broken, and a firewall may block only hamgr"
             text = (
-                f"{name} may be down: hamgr can no longer connect to port {failure.port} of pod {name_of(pod)}. hamgr "
-                f"does not move it, because {failure.excuse or why}. Check whether clients reach it. To move it, run "
+                f"{name} may be down: pod {name_of(pod)} no longer answers hamgr on port {failure.port}. hamgr does "
+                f"not move it, because {why}. If clients do not reach it either, move it with "
                 f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
             )
             yield Finding("workload-unreachable", text, resource=name, node=node)

@@ -42,6 +42,7 @@ class Sightings:
     reached: by `name_server`. unanswered, probe_events: by pod UID. The latter has the failed probes and the kills of
     containers that the kubelet still reports as running in a Ready pod.
     pod_networks: whether each suspected node's pod network works. A node is missing if hamgr cannot tell.
+    answered_at: when each pod that this leader has dialed last answered. asked: pods that are about to be moved.
     inherited: the UIDs of Ready pods that the last leader had found down, with the time at which this one learned it.
     """
 
@@ -50,6 +51,8 @@ class Sightings:
     probe_events: Mapping[str, tuple[PodEvent, ...]] = field(default_factory=dict)
     pod_networks: Mapping[str, bool] = field(default_factory=dict)
     inherited: Mapping[str, float] = field(default_factory=dict)
+    answered_at: Mapping[str, float] = field(default_factory=dict)
+    asked: frozenset[str] = frozenset()
 
     def has_reached_run(self, pod: Obj) -> bool:
         """Return whether the server has accepted a connection since it last started."""

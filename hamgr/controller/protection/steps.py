@@ -153,7 +153,6 @@ def choose_step(facts: Facts) -> Step:
 
 
 def _recover(waiting: Step, fault: Fault, hold: str) -> Step:
-    """The workload is down, which is one sign. It is moved if the fault is a second one, against the node or mount."""
     if not fault.is_due:
         return waiting
     said = waiting.reason.rstrip(".")

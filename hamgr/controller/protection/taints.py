@@ -17,15 +17,25 @@ from hamgr.cluster.memo import Memo
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.fencer.reasons import SICK_NODE
-from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.fencer.records import FenceRecord, Outcome, Protected
 from hamgr.fencer.unfence import isolate_new_node
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import KubeError
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, has_taint, ready
-from hamgr.kube.objects import ANNOTATION_FENCE, NODE, POD, Obj, annotations_of, name_of, uid_of
-from hamgr.kube.pods import explain_unschedulable, node_of
+from hamgr.kube.objects import (
+    ANNOTATION_FENCE,
+    NODE,
+    POD,
+    VOLUME_ATTACHMENT,
+    Obj,
+    annotations_of,
+    is_terminating,
+    name_of,
+    uid_of,
+)
+from hamgr.kube.pods import explain_unschedulable, has_ended, node_of
 from hamgr.kube.sick_taint import STALE_MOUNT, set_sick_taint
 from hamgr.kube.volumes import claims_of, in_use, volume_of
 from hamgr.protection.catalog import Catalog
@@ -62,7 +72,9 @@ class TaintSweeper:
         busy = {each.target.node for each in records if each.outcome is Outcome.PENDING}.union(new)
         busy.update(self._list_avoided(records) if self.list_tainted() else ())
         up = [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
-        back = [node for node in up if not self.find_stale_mount(node)]
+        left = self._list_left(records) if up else {}
+        up = [node for node in up if not left.get(name_of(node))]
+        back = [node for node in up if name_of(node) not in left and not self.find_stale_mount(node)]
         if back or new:
             self._running = self._submit(partial(self._send, new, back))
         elif (sick := [node for node in up if _was_sick(node, records)]) and self._parts.clock() >= self._soften_at:
@@ -75,11 +87,32 @@ class TaintSweeper:
         for record in (each for each in records if not each.ended_at or abs(now - each.ended_at) < _SCHEDULED_S):
             old, left = {pod.uid for pod in record.pods}, [record.target.node] * (record.reason.code == SICK_NODE)
             for target in (each for each in record.target.protected if each.avoid or left):
-                workload = self._catalog.find_workload(target.name)
-                users = (pod for pod in (workload.pods if workload else ()) if {*target.claims} & {*claims_of(pod)})
+                users = self._list_users(target)
                 new = (pod for pod in users if uid_of(pod) not in old and node_of(pod) != record.target.node)
                 if not any(node_of(pod) or explain_unschedulable(pod) for pod in new):
                     yield from (*target.avoid, *left)
+
+    def _list_left(self, records: Sequence[FenceRecord]) -> dict[str, bool]:
+        """Return the nodes that still have the disk of a move, each with whether the old server may still run.
+
+        A replacement there would get the old mount. That is better than none if no other node can take it.
+        """
+        found: dict[str, bool] = {}
+        for record in (each for each in records if each.reason.code == SICK_NODE):
+            node, cache = record.target.node, self._catalog.cache
+            attached = {uid_of(each) for disk in record.volumes for each in cache.indexed(VOLUME_ATTACHMENT, disk.pv)}
+            users = [pod for target in record.target.protected for pod in self._list_users(target)]
+            here = [pod for pod in users if node_of(pod) == node and not has_ended(pod)]
+            has_left = attached.isdisjoint(each.attachment_uid for each in record.volumes)
+            if has_left or not all(map(is_terminating, here)):  # a pod that stays has ended the move
+                continue
+            if here or not any(map(explain_unschedulable, users)):
+                found[node] = found.get(node, False) or bool(here)
+        return found
+
+    def _list_users(self, target: Protected) -> list[Obj]:
+        workload = self._catalog.find_workload(target.name)
+        return [pod for pod in (workload.pods if workload else ()) if {*target.claims} & {*claims_of(pod)}]
 
     def _soften(self, nodes: list[Obj]) -> None:
         """A protected pod that waits keeps the taints, because it would reuse the dead mount."""

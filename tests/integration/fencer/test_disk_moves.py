@@ -11,6 +11,7 @@ from fixtures.mortality import Fate, MortalKube
 from fixtures.protected_world import ProtectedWorld, make_volume
 from fixtures.sick_world import SickWorld
 
+from hamgr.api.incident import text_of
 from hamgr.controller.protection.disk_mover import move_disks, take_back
 from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.steps import Disk, DiskAction
@@ -18,7 +19,7 @@ from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.kube.events import emit
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.nodes import FENCED, has_taint
-from hamgr.kube.objects import ANNOTATION_MOVED, EVENT, NODE, POD, PV, VOLUME_ATTACHMENT, annotations_of
+from hamgr.kube.objects import ANNOTATION_MOVED, EVENT, NODE, POD, PV, VOLUME_ATTACHMENT, annotations_of, uid_of
 
 DISK = Disk("data", FIRST_DISK)
 ON_N2 = VOLUME_ATTACHMENT.path(FIRST_DISK.attachment_name("n2"))
@@ -139,6 +140,39 @@ def test_a_sick_nodes_fence_taint_becomes_a_preference_once_it_keeps_another_pod
     refusal = {"type": "PodScheduled", "reason": "Unschedulable", "message": "1 node(s) had untolerated taint"}
     waiting.append({"status": {"conditions": [refusal]}})
     assert sweep() == ["PreferNoSchedule"]
+
+
+def test_a_sick_node_stays_closed_until_the_disk_has_left_unless_no_other_node_takes_the_pod():
+    leader = SickWorld()
+    leader.back_off()
+    leader.pass_time(1)
+    leader.report_fence(*leader.fencer.running.values(), node_uid=uid_of(leader.kube.find(NODE, "n3")))
+    leader.end_fence(*leader.fencer.running.values())
+    leader.kube.change(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n3"), metadata={"uid": "uid"})
+    leader.kube.change(POD, "db-1", metadata={"deletionTimestamp": text_of(leader.time + 600)})
+    leader.time += 20
+    kube = SimpleNamespace(
+        list=lambda *_, **__: SimpleNamespace(items=[]),
+        patch_merge=lambda _path, patch: leader.kube.change(NODE, "n3", spec=patch["spec"]),
+    )
+
+    def stays_closed():
+        leader.time += 1
+        leader.kube.change(NODE, "n3", spec={"taints": [FENCE_TAINT]})
+        TaintSweeper(leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        return has_taint(leader.kube.find(NODE, "n3"), FENCED)
+
+    refusal = {"type": "PodScheduled", "reason": "Unschedulable", "message": "1 node(s) had untolerated taint"}
+    leader.add_pod("db", 2, "", {"conditions": [refusal]})
+    assert stays_closed()
+    leader.kube.remove(POD, "db-1")
+    assert not stays_closed()
+    leader.add_pod("db", 2, "n2", {"phase": "Pending"})
+    assert stays_closed()
+    leader.kube.remove(POD, "db-2")
+    assert stays_closed()
+    leader.detach("db", "n3")
+    assert not stays_closed()
 
 
 def test_the_latest_event_of_kubernetes_is_read(world):

@@ -23,7 +23,7 @@ POLICY = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}, "policyTypes
 
 
 class DialingWorld(SickWorld):
-    """The leader is on n1. Each node has a DNS pod. unreachable: names of pods. listed: None is forbidden."""
+    """The leader is on n1. Each node has a pod of hamgrd. unreachable: names of pods. listed: None is forbidden."""
 
     def __init__(self):
         self.stored, self.connections, self.unreachable = {}, 0, set()
@@ -35,6 +35,8 @@ class DialingWorld(SickWorld):
         super().lead()
         kube = SimpleNamespace(list=self._list, patch_merge=self._patch_node)
         record = SimpleNamespace(read=lambda: self.stored, update=lambda change: setattr(self, "stored", change({})))
+        self.parts.observations.list_unheard = self._list_unheard
+        self.parts.observations.is_heard_by_peers = lambda node: node not in self._list_unheard()
         self.dials = PodDials(self.parts, kube, self.catalog, record, self.sightings, self._dial)
         self.networks = PodNetworks(self.parts, kube, self.kube, self.sightings, self._dial)
         self.bars = NodeBars(self.parts, kube, self.catalog, self.sightings, lambda _node: "")
@@ -42,9 +44,12 @@ class DialingWorld(SickWorld):
 
     def advance(self, seconds=0.2):
         super().advance(seconds)
-        self.bars.advance()
+        self.bars.advance(self.failovers.acquitted_nodes)
         for chore in (self.dials, self.networks, self.bars, self.probes):
             chore.run_once()
+
+    def _list_unheard(self):
+        return {each.removeprefix("hamgrd-") for each in self.unreachable if each.startswith("hamgrd-")}
 
     def _dial(self, address, port):
         if address.removeprefix("address-of-") in self.unreachable:
@@ -58,9 +63,9 @@ class DialingWorld(SickWorld):
                 raise Forbidden(403, "Forbidden", "no right")
             return SimpleNamespace(items=list(self.listed[plural]))
         node = field_selector.partition("=")[2]
-        status = {"phase": "Running", "podIP": f"address-of-dns-{node}"}
-        dns = {"metadata": {"namespace": "kube-system"}, "spec": {}, "status": status}
-        return SimpleNamespace(items=[dns, *(pod for pod in self.kube.list(POD) if node_of(pod) == node)])
+        status = {"phase": "Running", "podIP": f"address-of-hamgrd-{node}"}
+        hamgrd = {"metadata": {"labels": {"app.kubernetes.io/component": "hamgrd"}}, "spec": {}, "status": status}
+        return SimpleNamespace(items=[hamgrd, *(pod for pod in self.kube.list(POD) if node_of(pod) == node)])
 
     def _patch_node(self, path, patch):
         taints = [each | {"timeAdded": text_of(self.time)} for each in patch["spec"]["taints"]]
@@ -77,8 +82,8 @@ def world():
 
 
 def cut_pod_network(world, *more):
-    world.unreachable = {"db-1", "dns-n3", *more}
-    world.pass_time(30)
+    world.unreachable = {"db-1", "hamgrd-n3", *more}
+    world.pass_time(45)
 
 
 def test_a_healthy_server_gets_one_connection_after_each_start_whoever_leads(world):
@@ -111,7 +116,7 @@ def test_neither_a_new_leader_nor_the_loss_of_the_third_node_ends_the_outage_of_
     world.lead()
     world.pass_time(0.5)
     assert "0 of 1 pods ready" in world.read_status()
-    cut_pod_network(world, "dns-n2")
+    cut_pod_network(world, "hamgrd-n2")
     assert [each.until for incident in world.list_incidents() for each in incident.outages] == [""]
     world.unreachable.clear()
     world.pass_time(6)
@@ -133,12 +138,12 @@ def test_a_backup_job_on_a_protected_claim_does_not_erase_that_the_server_has_an
 
 
 def test_a_rebooted_node_gets_time_to_give_its_pods_new_addresses(world):
-    world.unreachable = {"db-1", "dns-n3"}
+    world.unreachable = {"db-1", "hamgrd-n3"}
     world.pass_time(1.5)
     world.kube.change(NODE, "n3", status={"nodeInfo": {"bootID": "next"}})
     world.pass_time(20)
     assert (world.list_moves(), world.read_bar()) == ([], {})
-    world.pass_time(60)
+    world.pass_time(80)
     assert len(world.list_moves()) == 1
 
 
@@ -150,14 +155,78 @@ def test_a_pod_that_hamgr_has_never_reached_is_not_called_down(world):
 
 
 def test_a_leader_that_reaches_no_third_node_only_warns(world):
-    cut_pod_network(world, "dns-n2")
+    cut_pod_network(world, "hamgrd-n2")
     assert (world.list_moves(), [each.code for each in world.list_findings()]) == ([], ["workload-unreachable"])
 
 
-def test_a_silent_pod_whose_neighbor_answers_is_only_reported(world):
+def block_hamgr(world):
+    """The hourly connection is the first to fail."""
     world.unreachable = {"db-1"}
+    world.time += 3600
     world.pass_time(30)
-    assert (world.list_moves(), "nothing implicates node n3" in world.read_status()) == ([], True)
+
+
+def test_a_silent_pod_on_a_sound_node_may_be_down_and_has_no_outage(world):
+    world.pass_time()
+    block_hamgr(world)
+    assert (world.list_moves(), world.list_incidents(), "may be down" in world.read_status()) == ([], (), True)
+
+
+def test_the_warning_about_a_silent_pod_ends_after_ten_minutes_if_its_probe_vouches_for_it(world):
+    world.pass_time()
+    block_hamgr(world)
+    world.time += 600
+    world.pass_time(10)
+    assert world.list_findings() == []
+
+
+def test_a_server_that_a_firewall_has_long_hidden_is_not_moved_for_a_later_node_condition(world):
+    world.pass_time()
+    block_hamgr(world)
+    world.time += 240
+    world.pass_time(10)
+    world.set_condition("n3", "ReadonlyFilesystem")
+    world.pass_time(90)
+    assert (world.list_moves(), world.list_incidents()) == ([], ())
+
+
+def test_an_unready_server_that_answers_stays_on_a_broken_node_until_it_falls_silent(world):
+    world.pass_time()
+    world.set_condition("n3", "Ready", "False", message="container runtime is down")
+    world.run_server(is_ready=False, since_s=900)
+    world.pass_time(120)
+    assert world.list_moves() == []
+    world.unreachable = {"db-1"}
+    world.pass_time(45)
+    assert [cause for _, cause, _ in world.list_moves()] == ["runtime"]
+
+
+def test_an_old_node_condition_is_a_notice_and_no_taint(world):
+    world.set_condition("n3", "ReadonlyFilesystem")
+    world.pass_time()
+    assert world.read_bar() == "node-condition:PreferNoSchedule"
+    world.time += BAR_S
+    world.pass_time()
+    assert (world.read_bar(), world.bars.findings, [each.code for each in world.bars.notices]) == (
+        {},
+        (),
+        ["node-condition"],
+    )
+
+
+def test_a_failed_start_that_follows_the_pod_clears_the_first_node_and_ends_the_moves(world):
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.add_event("FailedCreatePodSandBox", "container init was OOM-killed", "db-2", for_s=20)
+    world.pass_time()
+    world.bars.note_fence(*world.fencer.running.values())
+    world.finish_move(3, "n2")
+    assert world.read_bar() == "failed-start:PreferNoSchedule"
+    for number in range(12):
+        world.add_event("FailedCreatePodSandBox", "container init was OOM-killed", "db-3", for_s=10 * number)
+        world.pass_time(10)
+    assert (len(world.list_moves()), world.read_bar("n3"), world.read_bar("n2")) == (1, {}, {})
+    assert "neither n3 nor n2 can create the pod's sandbox" in world.read_status()
 
 
 @pytest.mark.parametrize(("policies", "words"), [([POLICY], "NetworkPolicy deny is new"), (None, "may not list")])
@@ -210,3 +279,12 @@ def test_a_kill_for_a_failed_liveness_probe_counts_until_the_container_restarts(
     world.run_server(restarts=1)
     world.pass_time()
     assert (world.list_findings(), [len(each.outages) for each in world.list_incidents()]) == ([], [1])
+
+
+def test_a_server_that_answers_after_the_grace_period_of_its_kill_serves_and_stays(world):
+    subject = {"name": "db-1", "uid": world.find_uid(), "fieldPath": "spec.containers{main}"}
+    event = {"reason": "Killing", "message": "Container main failed liveness probe, will be restarted"}
+    world.listed["events"] = [event | {"involvedObject": subject, "firstTimestamp": text_of(world.time)}]
+    world.add_event(event["reason"], event["message"])
+    world.pass_time(120)
+    assert (world.list_moves(), world.list_findings()) == ([], [])

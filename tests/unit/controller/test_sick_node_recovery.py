@@ -11,7 +11,7 @@ from hamgr.api.events import Event
 from hamgr.api.failovers import Failovers
 from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected
-from hamgr.controller.protection.sightings import Reached, Unanswered
+from hamgr.controller.protection.sightings import Reached, Unanswered, name_run
 from hamgr.controller.requests.protected import find_protected_target
 from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
@@ -42,6 +42,10 @@ def fail_connections(world, pod="db-1", *, is_refused=False, **fields):
     world.sightings.unanswered = {world.find_uid(pod): Unanswered(3306, world.time, is_refused, **fields)}
 
 
+def reach(world):
+    world.sightings.reached = {"default/data-db": Reached(3306, name_run(world.kube.find(POD, "db-1")), "")}
+
+
 def cut_pod_network(world, node="n3", pod="db-1"):
     fail_connections(world, pod, answered_at=world.time - 1)
     world.sightings.pod_networks = {node: False}
@@ -50,6 +54,10 @@ def cut_pod_network(world, node="n3", pod="db-1"):
 def delete_pod(world, pod="db-1"):
     deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
     world.kube.change(POD, pod, metadata=deletion)
+
+
+def fail_liveness_probe(world):
+    world.add_event("Killing", KILLING)
 
 
 def bar(world, node):
@@ -78,17 +86,20 @@ def test_a_restart_between_two_reports_of_the_kubelet_is_an_outage(world):
     assert [each.cause for each in world.list_incidents()] == [f"{DB} is down: pod db-1 was restarted"]
 
 
-def test_a_pod_without_a_probe_is_down_until_it_accepts_a_connection(world):
+@pytest.mark.parametrize("has_probe", [False, True])
+def test_a_restarted_pod_that_does_not_answer_hamgr_may_be_down_and_its_outage_has_no_upper_bound(world, has_probe):
     spec = world.kube.find(POD, "db-1")["spec"]
-    container = {key: value for key, value in spec["containers"][0].items() if key != "readinessProbe"}
+    container = {key: value for key, value in spec["containers"][0].items() if has_probe or key != "readinessProbe"}
     world.kube.change(POD, "db-1", spec={"containers": [container]})
     world.sightings.reached = {"default/data-db": Reached(3306, "an earlier run", "")}
     world.run_server(restarts=1)
     world.pass_time(1)
     fail_connections(world, is_refused=True)
     world.pass_time(300)
-    assert "refuses connections on port 3306" in world.read_status()
-    assert ([each.over for each in world.list_incidents()], world.list_moves()) == ([False], [])
+    assert [(each.code, each.severity) for each in world.list_findings()] == [("workload-unreachable", "warning")]
+    ((outage,),) = (each.outages for each in world.list_incidents())
+    assert (outage.took_s <= 1, outage.served, world.list_moves()) == (True, False, [])
+    assert "so it may still be down" in world.events[-1].text
 
 
 def test_a_rollout_is_a_planned_outage_and_no_failover(world):
@@ -244,57 +255,192 @@ def test_a_workload_leaves_a_dead_pod_network_after_a_clean_stop(world):
     world.pass_time(5)
     assert "0 of 1 pods ready and is down on n3: pod db-1 does not answer on port 3306" in world.read_status()
     assert world.list_moves() == []
-    world.pass_time(6)
+    world.pass_time(24)
+    assert world.list_moves() == []
+    world.pass_time(2)
     assert world.list_moves() == [("n3", "pod-network", STOP_FIRST)]
     world.finish_move(2, "n2")
     world.run_server("db-2")
     world.pass_time(0.5)
     ((outage,),) = (each.outages for each in world.list_incidents())
-    assert (outage.served, outage.took_s, outage.since_by) == (True, 14.0, "pod db-1 last answered")
+    assert (outage.served, outage.took_s, outage.since_by) == (True, 34.0, "pod db-1 last answered")
 
 
 def test_a_workload_that_serves_stays_on_a_sick_node_that_its_neighbor_leaves(world):
     world.serve("neighbor", "n3")
     world.set_condition("n3", "KernelDeadlock")
     world.run_server(is_ready=False, since_s=900)
-    world.pass_time(30)
+    fail_connections(world)
+    world.pass_time(35)
     assert [each.target.pods for each in world.fencer.running.values()] == [(("default", "db-1"),)]
 
 
 @pytest.mark.parametrize("has_hamgrd", [True, False])
 def test_a_hung_runtime_moves_a_server_only_once_it_refuses_connections(world, has_hamgrd):
+    reach(world)
     if not has_hamgrd:
         world.lose("n3")
         world.pass_time(10)
     world.set_condition("n3", "Ready", "False", message="container runtime is down")
-    world.pass_time(30)
+    world.pass_time(200)
     assert (world.list_moves(), world.list_findings()) == ([], [])
     for record in list(world.fencer.running.values()):
         world.end_fence(record, {"db": reason("node-returned", node="n3")})
     fail_connections(world, is_refused=True)
-    world.pass_time(11)
-    assert world.list_moves() == [("n3", "runtime", DETACH)]
-
-
-def test_a_pod_that_stays_ready_while_its_probe_fails_reveals_a_hung_runtime(world):
-    fail_connections(world, is_refused=True)
-    world.pass_time(3)
-    world.add_event("Unhealthy", "Readiness probe failed: dial tcp: connect: connection refused")
-    world.pass_time(10)
+    world.pass_time(29)
     assert world.list_moves() == []
+    world.pass_time(2)
+    assert world.list_moves() == [("n3", "runtime", STOP_FIRST)]
+
+
+def test_a_server_that_hamgr_has_never_reached_leaves_a_hung_runtime_after_a_minute(world):
+    world.set_condition("n3", "Ready", "False", message="container runtime is down")
+    world.pass_time(59)
+    assert (world.list_moves(), world.list_incidents()) == ([], ())
     world.pass_time(5)
-    assert world.list_moves() == [("n3", "runtime", DETACH)]
+    assert world.list_moves() == [("n3", "runtime", STOP_FIRST)]
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    assert [(each.over, each.outages[0].served) for each in world.list_incidents()] == [(True, False)]
 
 
-@pytest.mark.parametrize("kill", [lambda world: world.add_event("Killing", KILLING), delete_pod])
-def test_a_container_that_outlives_its_grace_period_loses_its_disk_without_level_stop(world, kill):
+def test_a_server_that_hamgr_has_never_reached_is_not_called_down_while_its_move_is_held(world):
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
+    world.set_condition("n3", "Ready", "False", message="container runtime is down")
+    world.pass_time(200)
+    assert (world.list_moves(), world.list_incidents()) == ([], ())
+
+
+def restore_with_closed_port(world):
+    fail_connections(world, is_refused=True)
+    world.pass_time(30)
+    world.add_event("Unhealthy", "Readiness probe failed: command timed out")
+
+
+def complain_of_another_mount(world):
+    world.add_event("Unhealthy", "Readiness probe failed: cannot create /scripts/probe.log: Read-only file system")
+    world.run_server(is_ready=False, since_s=900)
+
+
+def crash_once_with_a_noisy_log(world):
+    world.back_off(restarts=1, message="chmod: changing permissions of '/run': Read-only file system")
+
+
+def crash_a_sidecar(world):
+    world.add_sidecar({"waiting": {"reason": "CrashLoopBackOff"}}, 9)
+
+
+def crash_a_sidecar_and_then_the_server_once(world):
+    crash_a_sidecar(world)
+    world.pass_time(60)
+    world.back_off(restarts=4, startedAt=text_of(world.time - 960))
+    crash_a_sidecar(world)
+
+
+def crash_a_writer_beside_a_reader(world):
+    world.back_off(restarts=5)
+    world.add_sidecar({"running": {"startedAt": text_of(world.time - 900)}}, is_read_only=True)
+
+
+def stop_answering_under_an_old_condition(world):
+    world.set_condition("n3", "ReadonlyFilesystem", age_s=60)
+    world.run_server(is_ready=False, since_s=900)
+    fail_connections(world)
+
+
+def greet_under_a_new_condition(world):
+    reach(world)
+    world.set_condition("n3", "ReadonlyFilesystem")
+    world.run_server(is_ready=False, since_s=900)
+
+
+def stay_unreached_under_a_new_condition(world):
+    world.set_condition("n3", "KernelDeadlock")
+    world.run_server(is_ready=False, since_s=900)
+
+
+def stay_ready_and_unreached_without_a_network_plugin(world):
+    world.set_condition("n3", "Ready", "False", message="container runtime network not ready")
+
+
+def restart_unseen_after_a_kill(world):
+    fail_liveness_probe(world)
+    world.pass_time(5)
+    world.add_event("Started", "Started container main")
+
+
+def answer_after_a_deletion(world):
+    reach(world)
+    delete_pod(world)
+    world.pass_time(50)
+    assert world.sightings.asked == {world.find_uid()}
+    world.sightings.answered_at = {world.find_uid(): world.time}
+    fail_connections(world)
+
+
+def shut_down_slowly_on_a_broken_node(world):
+    deletion = {"deletionTimestamp": text_of(world.time + 600), "deletionGracePeriodSeconds": 600}
+    world.kube.change(POD, "db-1", metadata=deletion, spec={"terminationGracePeriodSeconds": 600})
+    cut_pod_network(world)
+
+
+def force_delete_a_slow_server(world):
+    world.kube.change(POD, "db-1", spec={"terminationGracePeriodSeconds": 600})
+    world.kube.remove(POD, "db-1")
+    world.add_pod("db", 2, "n2", {"phase": "Pending"})
+
+
+def fail_a_probe_with_a_short_grace_period(world):
+    (container,) = world.kube.find(POD, "db-1")["spec"]["containers"]
+    spec = {"containers": [container | {"livenessProbe": {"terminationGracePeriodSeconds": 1}}]}
+    world.kube.change(POD, "db-1", spec=spec | {"terminationGracePeriodSeconds": 600})
+    fail_liveness_probe(world)
+
+
+@pytest.mark.parametrize(
+    "event",
+    [
+        restore_with_closed_port,
+        complain_of_another_mount,
+        crash_once_with_a_noisy_log,
+        crash_a_sidecar,
+        crash_a_sidecar_and_then_the_server_once,
+        crash_a_writer_beside_a_reader,
+        stop_answering_under_an_old_condition,
+        greet_under_a_new_condition,
+        stay_unreached_under_a_new_condition,
+        stay_ready_and_unreached_without_a_network_plugin,
+        restart_unseen_after_a_kill,
+        answer_after_a_deletion,
+        shut_down_slowly_on_a_broken_node,
+        force_delete_a_slow_server,
+        fail_a_probe_with_a_short_grace_period,
+    ],
+)
+def test_a_server_that_may_be_working_is_not_moved(world, event):
+    event(world)
+    world.pass_time(150)
+    assert world.list_moves() == []
+
+
+def test_a_move_gives_the_pod_its_whole_grace_period(world):
+    world.kube.change(POD, "db-1", spec={"terminationGracePeriodSeconds": 600})
+    cut_pod_network(world)
+    world.pass_time(35)
+    (move,) = world.fencer.running.values()
+    assert (move.levels[0].level, move.levels[0].timeout_s) == ("stop", 610)
+
+
+@pytest.mark.parametrize(("kill", "levels"), [(fail_liveness_probe, STOP_FIRST), (delete_pod, DETACH)])
+def test_a_container_that_outlives_its_grace_period_is_moved(world, kill, levels):
     world.add_event("Unhealthy", "Liveness probe failed: command timed out")
     kill(world)
     world.pass_time(35)
     assert "does not move" not in world.read_status()
     assert (world.list_moves(), "0 of 1 pods ready" in world.read_status()) == ([], True)
     world.pass_time(6)
-    assert world.list_moves() == [("n3", "unkillable", DETACH)]
+    assert world.list_moves() == [("n3", "unkillable", levels)]
 
 
 def test_an_operators_fence_does_not_wait_for_a_container_that_cannot_be_killed():
@@ -307,11 +453,14 @@ def test_an_operators_fence_does_not_wait_for_a_container_that_cannot_be_killed(
     assert (world.list_moves(), find_protected_target(world.parts, "default/db-1").alive) == ([], False)
 
 
-def test_a_probe_that_finds_the_mount_read_only_moves_the_workload(world):
-    world.add_event("Unhealthy", "Readiness probe failed: touch: cannot touch '/data/x': Read-only file system")
-    world.run_server(is_ready=False, since_s=900)
+def test_a_crash_loop_is_moved_only_after_a_connection_to_the_server_has_failed(world):
+    reach(world)
+    world.back_off()
+    world.pass_time(5)
+    assert (world.list_moves(), world.sightings.asked) == ([], {world.find_uid()})
+    fail_connections(world, is_refused=True)
     world.pass_time(1)
-    assert world.list_moves() == [("n3", "mount", STOP_FIRST)]
+    assert world.list_moves() == [("n3", "unknown", STOP_FIRST)]
 
 
 def test_a_disk_that_stays_attached_after_the_stop_is_detached(world):
@@ -361,15 +510,24 @@ def roll_out_bad_configuration(world):
     world.back_off("db-2", restarts=5, message="mkdir /run/mysqld: Read-only file system")
 
 
+def mistype_command(world):
+    ending = {"reason": "StartError", "exitCode": 128, "message": 'exec: "mariadd": executable file not found in $PATH'}
+    world.back_off()
+    (status,) = world.kube.find(POD, "db-1")["status"]["containerStatuses"]
+    world.kube.change(POD, "db-1", status={"containerStatuses": [status | {"lastState": {"terminated": ending}}]})
+
+
 def strike_most_nodes(world):
     for node in ("n2", "n3"):
         world.set_condition(node, "NetworkUnavailable")
+    fail_connections(world)
     world.run_server(is_ready=False, since_s=900)
 
 
 OWN_FAULTS = {
     "bad image": (lambda world: world.back_off(reason="ImagePullBackOff"), "its image or configuration is wrong"),
     "bad configuration": (roll_out_bad_configuration, "its configuration is the likely cause"),
+    "bad command": (mistype_command, "its image or configuration is wrong"),
     "full disk": (fill_disk, "its disk is full"),
     "out of memory": (SickWorld.run_out_of_memory, "it ran out of memory"),
     "overload": (overload, "which an overload can explain"),
@@ -439,9 +597,9 @@ def test_a_crashing_pod_that_an_operator_has_replaced_on_the_same_mount_is_moved
 def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
     for number, (node, following) in enumerate((("n3", "n2"), ("n2", "n1"), ("n1", "n3")), 1):
         cut_pod_network(world, node, f"db-{number}")
-        world.pass_time(12)
-        assert number == 1 or "it pauses between attempts, and will try again at" in world.read_status()
-        world.pass_time((number - 1) * 25)
+        world.pass_time(32)
+        assert number < 3 or "it pauses between attempts, and will try again at" in world.read_status()
+        world.pass_time(30 * (number == 3))
         world.finish_move(number + 1, following)
         world.run_server(f"db-{number + 1}")
         world.lead()
@@ -450,7 +608,7 @@ def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
     world.pass_time(200)
     assert (len(world.list_moves()), "has tried 3 moves within an hour" in world.read_status()) == (3, True)
     world.cluster_state.note_cleanup(world.time)
-    world.pass_time(11)
+    world.pass_time(31)
     assert len(world.list_moves()) == 4
 
 
@@ -462,14 +620,60 @@ def test_a_short_fence_history_keeps_the_moves_that_the_limit_counts(world):
     assert (surplus([move, soon], keep=1), surplus([move, late], keep=1)) == ([], [move.id])
 
 
-def test_a_workload_is_not_moved_if_every_other_node_is_sick(world):
-    bar(world, "n1")
-    assert [(each.candidates, each.avoid) for each in describe_protected(world.parts, "n3")] == [(("n2",), ("n1",))]
-    bar(world, "n2")
-    assert [each.avoid for each in describe_protected(world.parts, "n3")] == [()]
+@pytest.mark.parametrize("sicken", [bar, lambda world, node: world.set_condition(node, "KernelDeadlock", age_s=9000)])
+def test_a_sick_node_is_a_last_choice_and_no_reason_to_wait(world, sicken):
+    def describe():
+        return [(each.candidates, each.avoid, each.wait) for each in describe_protected(world.parts, "n3")]
+
+    sicken(world, "n1")
+    assert describe() == [(("n2",), ("n1",), "")]
+    sicken(world, "n2")
+    assert describe() == [(("n1", "n2"), (), "")]
     world.back_off()
-    world.pass_time(30)
-    assert (world.list_moves(), "n1: its pod network is down" in world.read_status()) == ([], True)
+    world.pass_time(1)
+    assert len(world.list_moves()) == 1
+
+
+def test_the_crash_of_a_sick_node_is_not_noticed_later(world):
+    world.set_condition("n3", "Ready", "False", message="container runtime is down")
+    world.crash("n3")
+    world.pass_time(1)
+    assert [each.code for each in world.list_findings()] == ["workload-down"]
+
+
+def test_a_pod_that_lands_on_the_mount_that_it_should_have_left_is_moved_again(world):
+    world.back_off()
+    world.pass_time(1)
+    (record,) = world.fencer.running.values()
+    world.end_fence(record)
+    world.kube.remove(POD, "db-1")
+    for replicas in (0, 1):
+        world.labelled.change(DEPLOYMENT, "db", spec={"replicas": replicas})
+        world.pass_time(1)
+    world.place_pod(2, "n3")
+    world.back_off("db-2")
+    world.pass_time(35)
+    assert world.list_moves() == [("n3", "unknown", STOP_FIRST)] * 2
+
+
+@pytest.mark.parametrize(
+    ("reason", "message"),
+    [
+        ("CreateContainerError", "context deadline exceeded"),
+        ("CreateContainerError", "failed to create container: mkdir /var/lib/containerd/x: no space left on device"),
+        ("RunContainerError", "failed to create containerd task: fork/exec: resource temporarily unavailable"),
+    ],
+)
+def test_a_runtime_that_cannot_start_the_container_is_a_fault_of_the_node(world, reason, message):
+    world.back_off(restarts=0, exitCode=137)
+    world.add_event("Failed", f"Error: {message}")
+    (status,) = world.kube.find(POD, "db-1")["status"]["containerStatuses"]
+    waiting = {"state": {"waiting": {"reason": reason, "message": message}}}
+    world.kube.change(POD, "db-1", status={"containerStatuses": [status | waiting]})
+    world.pass_time(29)
+    assert (world.list_moves(), "does not move" in world.read_status()) == ([], False)
+    world.pass_time(2)
+    assert world.list_moves() == [("n3", "failed-start", STOP_FIRST)]
 
 
 def test_a_failover_avoids_a_node_whose_csi_plugin_is_not_registered(world):
@@ -493,7 +697,7 @@ def test_a_start_that_keeps_failing_tries_the_next_node(starting, reason, messag
     assert (starting.list_moves(), "is down on n2 (starting)" in starting.read_status()) == ([], True)
     starting.add_event(reason, message, "db-2", for_s=16)
     starting.pass_time(1)
-    assert starting.list_moves() == [("n2", "failed-start", DETACH)]
+    assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
 
 
 def test_an_attach_that_keeps_failing_tries_the_next_node(starting):
@@ -501,7 +705,7 @@ def test_an_attach_that_keeps_failing_tries_the_next_node(starting):
     starting.pass_time(25)
     assert starting.list_moves() == []
     starting.pass_time(10)
-    assert starting.list_moves() == [("n2", "failed-start", DETACH)]
+    assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
 
 
 @pytest.mark.parametrize(

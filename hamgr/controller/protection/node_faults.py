@@ -1,0 +1,21 @@
+"""The evidence that a live node is broken. None of it involves a database."""
+
+from __future__ import annotations
+
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.sightings import Sightings
+from hamgr.controller.protection.symptoms import SETTLE_S, Cause, Fault
+from hamgr.kube.nodes import condition, ready, runtime_trouble
+from hamgr.kube.sick_taint import explain_bad_condition
+
+
+def find_node_fault(parts: Parts, sightings: Sightings, name: str, down_since: float) -> Fault | None:
+    """A condition that is older than the outage does not explain it: node-problem-detector never clears some."""
+    node = parts.observations.node_object(name) or {}
+    if ready(node) is False and not parts.observations.is_recovering(name):
+        text = f"node {name} is NotReady: {condition(node, 'Ready').get('message')}"
+        return Fault(Cause.RUNTIME if runtime_trouble(node) else Cause.NODE, text, is_unready=True)
+    if sightings.pod_networks.get(name) is False:
+        return Fault(Cause.POD_NETWORK, f"hamgr's own pod on {name} is unreachable, while one on a third node answers")
+    why = explain_bad_condition(node, since=down_since - SETTLE_S)
+    return Fault(Cause.NODE, f"node {name} is sick: {why}") if why else None
