@@ -23,6 +23,7 @@ _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning 
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _TOLD |= {"node_awaited", "isolated", "not_isolated", "attacher_replaced", "attacher_lease_released"}
+_TOLD |= {"attacher_took_over"}
 _TOLD |= {*WORKLOAD_EVENTS}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
@@ -523,7 +524,7 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, "proved", event.text)
             case "fencing_held" | "not_isolated":
                 yield _Happened(at, "fence", event.text)
-            case "attacher_replaced" | "attacher_lease_released":
+            case "attacher_replaced" | "attacher_lease_released" | "attacher_took_over":
                 yield _Happened(at, "attacher", event.text)
             case "transition_ended" if noted is ends[-1]:
                 yield _Happened(at, "ended", event.text)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Outage, seconds, text_of
@@ -31,8 +32,20 @@ def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
             starts.append((losses.get(event.node), waits.get(event.node)))
         elif event.code in WORKLOAD_EVENTS:
             running.get((event.resource, event.data.get("source")), []).append(event)
+    takeovers = [seconds(event.at) for event in events if event.code == "attacher_took_over"]
     for own, (loss, awaited_at) in zip(outages, starts, strict=True):
-        yield _measure(own, loss, awaited_at)
+        yield _charge_attacher(_measure(own, loss, awaited_at), takeovers if loss else ())
+
+
+def _charge_attacher(outage: Outage, takeovers: Iterable[float]) -> Outage:
+    """No disk moved until the next attacher had the Lease of the lost one, so that time is not the disk's."""
+    if "disk" not in outage.spent:
+        return outage
+    spent, at = list(outage.spent.items()), list(outage.spent).index("disk")
+    asked_at, disk_s = seconds(outage.since) + sum(took_s for _, took_s in spent[:at]), spent[at][1]
+    if waited_s := next((round(each - asked_at, 3) for each in takeovers if 0 < each - asked_at < disk_s), 0.0):
+        spent[at : at + 1] = ("attacher", waited_s), ("disk", round(disk_s - waited_s, 3))
+    return replace(outage, spent=dict(spent))
 
 
 def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None) -> Outage:

@@ -47,6 +47,7 @@ class Parts:
     executors: Executors = field(default_factory=Executors)
     sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`
     catalog: Catalog | None = None  # of protected workloads
+    awaited: set[str] = field(default_factory=set)  # silent nodes that still have time to return; for any thread
     rehearsed: dict[str, tuple[Finding, ...]] = field(default_factory=dict)  # by `Rehearsals`; for any thread
     tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy

@@ -44,6 +44,7 @@ class FencerDeps:
     unmounted(node, pv): whether the hamgrd on that node has proved that the volume is mounted there no more.
     kubelet_lives(node, within_s): whether the node's kubelet has shown life within the last so many seconds; asking
         makes it find out.
+    kubelet_answers(node): dials the node's kubelet, and waits a moment for the answer.
     until_detached(attachments): a pause that a watch ends early when one of them goes: a reason to look, no proof.
     programs: which fence agents this node runs.
     superseded_by(fence): the fence that has taken the place of that one; empty: none.
@@ -64,6 +65,7 @@ class FencerDeps:
     promise_stands: Callable[[Target], bool] = lambda _target: True
     unmounted: Callable[[str, str], bool] = lambda _node, _pv: False
     kubelet_lives: Callable[[str, float], bool] = lambda _node, _within_s: False
+    kubelet_answers: Callable[[str], bool] = lambda _node: False
     until_detached: Callable[[Iterable[str]], Callable[[float], object]] = lambda _attachments: time.sleep
     programs: Programs = field(default_factory=Programs)
     superseded_by: Callable[[str], str] = lambda _fence: ""

@@ -281,6 +281,15 @@ def _prepare_protected(record: FenceRecord, seen: Seen) -> Step | None:
     return Adopt(pods=tuple(each.pod for each in seen.arrivals)) if seen.arrivals else _keep_off(record, seen)
 
 
+def needs_last_look(record: FenceRecord, seen: Seen, step: Step) -> bool:
+    """Whether the step deletes pods that would stay if their kubelet answered now.
+
+    A kubelet that answers although Kubernetes has given its node up does not count: it reports to nobody.
+    """
+    deletes = isinstance(step, Act) and step.effect is Effect.DELETE_POD
+    return deletes and bool(seen.node.ready) and next_step(record, replace(seen, kubelet_lives=True)) != step
+
+
 def _refuse_false_proof(record: FenceRecord, seen: Seen) -> Step | None:
     proved = {proof.subject for proof in record.released}
     for volume in (each for each in record.volumes if not record.proofs and each.pv not in proved):

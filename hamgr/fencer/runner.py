@@ -116,7 +116,7 @@ class Run:
             # Before the look: what goes during it is news.
             self._until_detached = self._around.until_detached(volume.attachment for volume in self.record.volumes)
             seen = self._look()
-            step = self._escalate(seen) or machine.next_step(self.record, seen)
+            step = self._escalate(seen) or self._choose_step(seen)
             self._take(check_handover(self._around.kube, self.record, step), seen)
         except (NotOurs, Stopped, Superseded):
             raise
@@ -134,6 +134,12 @@ class Run:
         except Exception as error:
             log.exception("fence_step_failed", fence=self.record.id, phase=self.record.phase)
             self._take_trouble(reason("internal", error=f"{type(error).__name__}: {error}"))
+
+    def _choose_step(self, seen: Seen) -> Step:
+        step, node = machine.next_step(self.record, seen), self.record.target.node
+        if machine.needs_last_look(self.record, seen, step) and self._around.kubelet_answers(node):
+            return machine.next_step(self.record, replace(seen, kubelet_lives=True))
+        return step
 
     def _escalate(self, seen: Seen) -> Fail | None:
         """Have the machine stopped if a detach is overdue. The level goes on until one of the two is proved."""

@@ -20,6 +20,7 @@ from typing import TypeVar
 import structlog
 
 from hamgr.backoff import doubled
+from hamgr.kube.attach_times import note_attach_time
 from hamgr.kube.attachers import is_attacher
 from hamgr.kube.census import Census
 from hamgr.kube.errors import Forbidden, Gone, KubeError, Unauthorized
@@ -531,6 +532,8 @@ def _is_marked(obj: Obj) -> bool:
 
 def _trimmed(obj: Obj) -> Obj:
     """The object itself, less what is long and seldom read: who has written which field, and a Node's images."""
-    obj.get("metadata", {}).pop("managedFields", None)
+    writers = obj.get("metadata", {}).pop("managedFields", None)
+    if writers and (obj.get("status") or {}).get("attached"):
+        note_attach_time(obj, writers)
     (obj.get("status") or {}).pop("images", None)
     return obj

@@ -25,6 +25,7 @@ from hamgr.kube.objects import name_of
 
 PORT = 10250
 _DIAL_S = 1.0
+_QUICK_CONNECT_S, _QUICK_HANDSHAKE_S = 0.1, 0.5  # every failover after a crash waits for the first
 _AGAIN_S = 0.5
 _MOST_DIALS = 3  # to one kubelet at a time
 _THREADS = 32  # a silent kubelet holds two of them, and a zone has many
@@ -168,14 +169,23 @@ def port_of(node: Mapping[str, Any]) -> int:
     return int((endpoints.get("kubeletEndpoint") or {}).get("Port") or PORT)
 
 
-def dial_port(address: str, port: int) -> Heard:
+def check_answer(node: Mapping[str, Any] | None) -> bool:
+    """Dial this Node object's kubelet now, briefly. Return whether it answers."""
+    if node is None or not (address := internal_address(node)):
+        return False
+    return dial_port(address, port_of(node), _QUICK_CONNECT_S, _QUICK_HANDSHAKE_S) is Heard.ANSWER
+
+
+def dial_port(address: str, port: int, connect_s: float = _DIAL_S, handshake_s: float = _DIAL_S) -> Heard:
     """Begin a TLS handshake there, and see whether anything comes back. Never raises."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     try:
-        with socket.create_connection((address, port), timeout=_DIAL_S) as raw, context.wrap_socket(raw):
-            return Heard.ANSWER
+        with socket.create_connection((address, port), timeout=connect_s) as raw:
+            raw.settimeout(handshake_s)
+            with context.wrap_socket(raw):
+                return Heard.ANSWER
     except ConnectionRefusedError:
         return Heard.REFUSAL
     except (ssl.SSLError, ConnectionResetError, BrokenPipeError) as error:

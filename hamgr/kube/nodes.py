@@ -173,3 +173,8 @@ def get_restrictions(node: Mapping[str, Any]) -> dict[str, Any]:
     foreign = tuple(taint for taint in spec.get("taints") or () if taint.get("key") not in (FENCED, SICK))
     found = {"unschedulable": bool(spec.get("unschedulable")), "taints": foreign}
     return found if any(found.values()) else {}
+
+
+def is_declared_off(node: Mapping[str, Any]) -> bool:
+    """Whether the cloud controller or an operator says that the machine is off. Either taint may outlive a restart."""
+    return bool(node) and not ready(node) and any(has_taint(node, key) for key in (CLOUD_SHUTDOWN, OUT_OF_SERVICE))

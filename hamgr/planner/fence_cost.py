@@ -1,8 +1,9 @@
-"""How long to wait for a silent node. Where a disk moves slowly, a failover costs more than a short interruption."""
+"""How long to wait for a silent node. Pauses are more common than crashes, and a failover costs a disk's move."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.durations import parse_ms
@@ -11,27 +12,55 @@ from hamgr.cib.roles import PROMOTED, role_of
 from hamgr.cluster.storage_times import DiskTimes
 from hamgr.clusterfile.fencing import Fencing
 
+DETECTION_S = 2.0
+"""A wait begins this far into the silence: by then heartbeats have shown it."""
+
 _SLOW_MS = 8000
 _FRACTION = 0.15
 _LONGEST_S = 10.0
 
 
+@dataclass(frozen=True, slots=True)
+class Patience:
+    """A node is lost when both are over. wait_s: counts from the detection. silence_s: counts from its last sign."""
+
+    wait_s: float = 0.0
+    silence_s: float = 0.0
+
+    @property
+    def total_wait_s(self) -> float:
+        return round(max(self.wait_s, self.silence_s - DETECTION_S), 1)
+
+
+def _compute_patience(fencing: Fencing, move_ms: int) -> Patience:
+    if fencing.wait is not None:
+        return Patience(parse_ms(fencing.wait) / 1000)
+    move_s = move_ms / 1000
+    wait_s = round(min(_FRACTION * move_s, _LONGEST_S), 1) if move_ms >= _SLOW_MS else 0.0
+    return Patience(wait_s, min(move_s, _LONGEST_S))
+
+
 def compute_wait_s(fencing: Fencing, move_ms: int) -> float:
     """Return the wait for a disk that takes this long to move."""
-    if fencing.wait is not None:
-        return parse_ms(fencing.wait) / 1000
-    return round(min(_FRACTION * move_ms / 1000, _LONGEST_S), 1) if move_ms >= _SLOW_MS else 0.0
+    return _compute_patience(fencing, move_ms).total_wait_s
+
+
+def choose_patience(
+    fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes], protected: Collection[DiskTimes] = ()
+) -> Patience:
+    """A promotion never waits, and the resource that moves fastest sets the pace."""
+    active = [entry for entry in state.resources if history.is_active(entry)]
+    if any(role_of(entry) == PROMOTED for entry in active):
+        return Patience()
+    moving = (*(disks[entry.id] for entry in active if entry.id in disks), *protected)
+    return _compute_patience(fencing, min((each.move_ms for each in moving), default=0))
 
 
 def choose_wait_s(
     fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes], protected: Collection[DiskTimes] = ()
 ) -> float:
-    """Return the wait for this node. A promotion never waits, and the resource that moves fastest sets the pace."""
-    active = [entry for entry in state.resources if history.is_active(entry)]
-    if any(role_of(entry) == PROMOTED for entry in active):
-        return 0.0
-    moving = (*(disks[entry.id] for entry in active if entry.id in disks), *protected)
-    return compute_wait_s(fencing, min((each.move_ms for each in moving), default=0))
+    """Return the wait for this node."""
+    return choose_patience(fencing, state, disks, protected).total_wait_s
 
 
 def describe_slow_storage(fencing: Fencing, disks: Collection[DiskTimes]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from statistics import median_high
 
 from hamgr.api.status import Finding
 from hamgr.cluster.membership import MembershipState
@@ -12,12 +13,15 @@ from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, e
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube import attachers
+from hamgr.kube.attach_times import get_attach_time_s
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.objects import POD, Obj, is_terminating, uid_of
+from hamgr.kube.objects import POD, VOLUME_ATTACHMENT, Obj, is_terminating, uid_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
+
+_LONGEST_GUESS_S = 5.0  # for each operation; the default wait for a silent node needs no more
 
 
 class DiskTiming:
@@ -30,6 +34,7 @@ class DiskTiming:
         self._begun: dict[str, tuple[str, float]] = {}  # by UID: the operation, and when it began
         self._slow_at: dict[str, float] = {}  # by driver: when its last detach from a live node ended, if overdue
         self._claims = Memo[dict[str, list[tuple[str, str]]]]()
+        self._guesses = Memo[dict[str, DiskTimes]]()
 
     def note_change(self, change: str, attachment: Obj, old: Obj | None) -> None:
         """Record each operation whose beginning and end this leader has seen."""
@@ -72,8 +77,8 @@ class DiskTiming:
             return True
         return began < self._slow_at.setdefault(driver, now)
 
-    def estimate(self) -> Mapping[str, DiskTimes]:
-        """Return the times of each instance's slowest disk."""
+    def estimate(self, *, may_guess: bool = False) -> Mapping[str, DiskTimes]:
+        """Return the times of each instance's slowest disk. may_guess: also for a driver that was never measured."""
         cluster, known = self._parts.cluster, self._workloads.known()
         if self._cache is None or cluster.configuration is None:
             return {}
@@ -82,24 +87,39 @@ class DiskTiming:
             (primitives, known),
             lambda: {name: list(claims_used(each, known, cluster.agents)) for name, each in primitives.items()},
         )
-        return {name: times for name, own in claims.items() if (times := self._find_slowest(self._cache, own))}
+        found = ((name, self._find_slowest(self._cache, own, may_guess=may_guess)) for name, own in claims.items())
+        return {name: times for name, times in found if times}
 
-    def estimate_protected(self, node: str = "") -> list[DiskTimes]:
+    def estimate_protected(self, node: str = "", *, may_guess: bool = False) -> list[DiskTimes]:
         """Return the times of each protected workload's slowest disk, on one node or on all."""
         if (catalog := self._parts.catalog) is None:
             return []
         disks = ([(each.namespace, claim) for claim in each.claims] for each in catalog.list_placements(node))
-        return [times for claims in disks if (times := self._find_slowest(catalog.cache, claims))]
+        return list(filter(None, (self._find_slowest(catalog.cache, claims, may_guess=may_guess) for claims in disks)))
 
-    def _find_slowest(self, cache: Cache, claims: list[tuple[str, str]]) -> DiskTimes | None:
+    def _find_slowest(self, cache: Cache, claims: list[tuple[str, str]], *, may_guess: bool) -> DiskTimes | None:
         samples = self._parts.cluster_state.storage_samples
-        times = filter(None, (estimate_times(samples, _find_driver(cache, *claim)) for claim in claims))
-        return max(times, key=lambda each: each.move_ms, default=None)
+        drivers = (_find_driver(cache, *claim) for claim in claims)
+        times = (estimate_times(samples, each) or (self._guess(cache, each) if may_guess else None) for each in drivers)
+        return max(filter(None, times), key=lambda each: each.move_ms, default=None)
+
+    def _guess(self, cache: Cache, driver: str) -> DiskTimes | None:
+        """Go by the attaches from before hamgr's install. Their times are too rough to be stored or to judge a hang."""
+        guesses = self._guesses.of((cache.changes(VOLUME_ATTACHMENT),), lambda: _guess_times(cache))
+        return guesses.get(driver)
 
     def list_notices(self) -> Iterator[Finding]:
         if (file := self._parts.cluster.file) is not None:
             for text in describe_slow_storage(file.fencing, [*self.estimate().values(), *self.estimate_protected()]):
                 yield Finding("slow-storage", text)
+
+
+def _guess_times(cache: Cache) -> dict[str, DiskTimes]:
+    took_ms: dict[str, list[int]] = {}
+    for attachment in cache.list(VOLUME_ATTACHMENT):
+        if (took_s := get_attach_time_s(attachment)) is not None:
+            took_ms.setdefault(attachment["spec"]["attacher"], []).append(round(1000 * min(took_s, _LONGEST_GUESS_S)))
+    return {driver: DiskTimes(driver, median_high(own), median_high(own)) for driver, own in took_ms.items()}
 
 
 def _find_driver(cache: Cache, namespace: str, claim: str) -> str:

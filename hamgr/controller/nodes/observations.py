@@ -231,9 +231,21 @@ class NodeObservations:
         silence_s = 0.0 if self._notice is None else self._notice.measure_silence_s(node)
         return min(silence_s, sign[0]) if (sign := self.last_sign(node)) else silence_s
 
+    def measure_kubelet_silence_s(self, node: str) -> float:
+        """Return for how long the node's kubelet has certainly been silent, by its port or by its late Lease."""
+        obj = self.node_object(node)
+        contact = None if obj is None or self._kubelets is None else self._kubelets.look(obj)
+        age_s = None if self._leases is None else self._leases.age_s(node)
+        late_s = min(age_s or 0.0, self.seen_for_s()) - _LATE_S
+        by_port_s = (contact.silent_for_s or 0.0) if contact else 0.0
+        return max(late_s, min(by_port_s, inf if age_s is None else age_s), 0.0)
+
     def is_heard(self, node: str) -> bool:
         """Whether the node is a member, and its heartbeats come."""
-        return node in self.members and self._notice is not None and self._notice.hears(node)
+        return node in self.members and self.sends_heartbeats(node)
+
+    def sends_heartbeats(self, node: str) -> bool:
+        return self._notice is not None and self._notice.hears(node)
 
     def list_unheard(self) -> set[str]:
         """Return the nodes whose hamgrd has fallen silent without a goodbye. From any thread."""

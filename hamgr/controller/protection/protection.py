@@ -26,6 +26,7 @@ from hamgr.controller.protection.service_watch import ServiceWatch
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.view import FailoverView
+from hamgr.controller.standby.kubelet_retries import KubeletRetries
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import name_of
@@ -53,7 +54,8 @@ class Protection:
         self._images = background.images
         self._sweeper = TaintSweeper(parts, catalog, background.kube, background.inquiries.submit)
         journal, reports = Journal(parts, background.kube_events.tell), KubeReports(background.kube, parts.wake)
-        background.chores.append(reports)
+        self._retries = KubeletRetries(background.kube, parts.clock, parts.now)
+        background.chores += (reports, self._retries)
         mover = DiskMover(background.kube, catalog.cache, parts.clock)
         sightings = Sightings()
         self._bars = NodeBars(parts, background.kube, catalog, sightings, self._sweeper.find_stale_mount)
@@ -88,7 +90,8 @@ class Protection:
         self._sweeper.advance(self._fences.records)
         has_changed = self._parts.cluster.file is not None and self.failovers.advance()
         has_changed |= self._overlaps.advance()
-        self._images.pull_for_replacements(self.failovers.list_waiting_pods())
+        self._images.pull_for_replacements(waiting := self.failovers.list_waiting_pods())
+        self._retries.follow(waiting)
         workloads = self._catalog.list_workloads()
         tainted, self._tainted = self._tainted, len(self._sweeper.list_tainted())
         has_changed |= self._bars.advance(self.failovers.acquitted_nodes) or self._tainted < tainted

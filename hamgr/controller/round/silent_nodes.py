@@ -9,17 +9,27 @@ from math import inf
 from hamgr.api.status import Finding
 from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.parts import Parts
-from hamgr.planner.fence_cost import choose_wait_s
+from hamgr.kube.nodes import is_declared_off
+from hamgr.planner.fence_cost import DETECTION_S, Patience, choose_patience
 
-_DETECTION_S = 2.0  # the wait begins this far into the silence, even if an election delays the verdict
 _BACK_S = 2.0  # a node that is heard for less than this does not get a new wait
+_REJOIN_S = 2.0  # for a node whose heartbeats are back at the last moment, but not yet its lease
 
 
 @dataclass(slots=True)
 class _Silence:
+    """began: when the node was last alive, at the latest. detected: when heartbeats showed that, or else the verdict.
+
+    Every daemon listens to heartbeats, so a new leader finds the same times as the last one.
+    """
+
     began: float
-    text: str
+    detected: float
+    text: str = ""
     ended: float | None = None
+
+    def find_end(self, patience: Patience) -> float:
+        return max(self.detected + patience.wait_s, self.began + patience.silence_s)
 
 
 class SilentNodes:
@@ -39,28 +49,41 @@ class SilentNodes:
                 del self._silences[node]
             elif node in silent or silence.ended is None:
                 silence.ended = None if node in silent else now
-        return {node for node in sorted(silent) if self._is_awaited(node, now)}
+        awaited = {node for node in sorted(silent) if self._is_awaited(node, now)}
+        self._parts.awaited.intersection_update(awaited)
+        self._parts.awaited.update(awaited)
+        return awaited
 
     def _is_awaited(self, node: str, now: float) -> bool:
         parts, file = self._parts, self._parts.cluster.file
         if file is None or parts.observations.promise(node) is not None:  # it ends its instances itself
             return False
-        wait_s = choose_wait_s(
+        if is_declared_off(parts.observations.node_object(node) or {}):
+            return False
+        patience = choose_patience(
             file.fencing,
             parts.cluster_state.state(node),
-            self._timing.estimate(),
-            self._timing.estimate_protected(node),
+            self._timing.estimate(may_guess=True),
+            self._timing.estimate_protected(node, may_guess=True),
         )
-        if not wait_s:
+        if not (wait_s := patience.total_wait_s):
+            return False
+        silence = self._silences.get(node) or self._measure_silence(node, now)
+        end = silence.find_end(patience) + _REJOIN_S * parts.observations.sends_heartbeats(node)
+        if now >= end:
             return False
         if node not in self._silences:
             why = "moving its disks would take longer" if file.fencing.wait is None else "fencing.wait is set"
-            began = now - max(0.0, parts.observations.measure_silence_s(node) - _DETECTION_S)
-            self._silences[node] = _Silence(began, f"node {node} is silent and gets {wait_s:g} s to return: {why}")
-            parts.recorder.emit("node_awaited", self._silences[node].text, level="warning", node=node, wait_s=wait_s)
-        if is_awaited := now - self._silences[node].began < wait_s:
-            self.due_at = min(self.due_at, self._silences[node].began + wait_s)
-        return is_awaited
+            silence.text = f"node {node} is silent and gets up to {wait_s:g} s to return: {why}"
+            self._silences[node] = silence
+            parts.recorder.emit("node_awaited", silence.text, level="warning", node=node, wait_s=wait_s)
+        self.due_at = min(self.due_at, end)
+        return True
+
+    def _measure_silence(self, node: str, now: float) -> _Silence:
+        unheard_s = self._parts.observations.measure_silence_s(node)
+        silent_s = max(unheard_s, self._parts.observations.measure_kubelet_silence_s(node), DETECTION_S)
+        return _Silence(now - silent_s, now - max(0.0, unheard_s - DETECTION_S))
 
     def list_findings(self) -> Iterator[Finding]:
         return (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zlib
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 
 from hamgr.api.status import Finding, some_of
 from hamgr.controller.standby.images import Images, PullResult
@@ -24,8 +24,9 @@ _PASSING_S = 120.0
 class AdvancePulls:
     """Used by one thread."""
 
-    def __init__(self, images: Images, clock: Callable[[], float]) -> None:
-        self._images, self._clock = images, clock
+    def __init__(self, images: Images, clock: Callable[[], float], awaited: Container[str] = ()) -> None:
+        """awaited: the silent nodes that still have time to return. That time is used to pull on every candidate."""
+        self._images, self._clock, self._awaited = images, clock, awaited
 
     def read_results(self) -> dict[Pull, PullResult]:
         return self._images.read_results()
@@ -42,6 +43,8 @@ class AdvancePulls:
             for pulls in list_exact_pulls(subject.pod, nodes):
                 chosen = _choose_pulls(pulls, results) if is_ready(subject.pod) else []
                 chosen = chosen or [each for each in pulls if each in results]
+                if subject.node in self._awaited and len(pulls) < MOST_DESTINATIONS:  # else not all are known
+                    wanted |= dict.fromkeys(pulls, subject.pod)
                 wanted |= dict.fromkeys(chosen, subject.pod)
                 known = {each: results[each] for each in chosen if each in results}
                 if chosen and not _is_decided(known, chosen):

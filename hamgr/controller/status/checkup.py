@@ -65,7 +65,7 @@ class Checkup:
         self._inherited = [each for each in previous.findings if each.code in _OF_PLACEMENT]
         if (kube := deps.executor_deps.kube) is None or deps.cache is None:
             return
-        pulls = AdvancePulls(background.images, parts.clock)
+        pulls = AdvancePulls(background.images, parts.clock, parts.awaited)
         self.rehearsals = Rehearsals(
             kube, deps.cache, pulls, parts.rehearsed, parts.clock, self._note_news, deps.store.config
         )

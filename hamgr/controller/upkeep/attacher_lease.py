@@ -23,6 +23,7 @@ _RIGHTS_EVERY_S = 600.0
 _DEFAULT_RETRY_MS = 5000
 _MARGIN_S = 1.0
 _AWAITS_DETACH_S = 15.0  # by then the Lease has expired anyway
+_HOLD_S = 3.0  # the replacement waits so long for a read of the Lease, or for a release that is due
 
 
 class AttacherLease(Chore):
@@ -35,49 +36,71 @@ class AttacherLease(Chore):
         self._names_due_at = -inf
         self._seen: dict[str, tuple[str, float, str]] = {}  # by Lease: its resourceVersion, since when, its holder
         self._release_at: dict[str, float] = {}  # by lost node: when its holder will have missed a renewal
+        self._cleared: set[str] = set()  # lost nodes that hold no Lease which is still to be released
+        self._vacated: dict[str, str] = {}  # by Lease: its holder's lost node, until another attacher has taken it
         self._lost: dict[str, float] = {}  # by node: since when
         self._attachers: dict[str, Obj] = {}  # those on lost nodes by name, also once their pods are deleted
+        self.wake()  # a new leader may have come because the holder's node died, and has not seen its Lease yet
 
     def note_lost(self, nodes: Iterable[str]) -> None:
         """nodes: as for `AttacherReplacement.note_lost`. From the control thread, before that deletes a pod."""
         if (lost := frozenset(nodes)) != self._lost.keys():
             pods = (*self._attachers.values(), *filter(is_attacher, self._cache.list(POD, NAMESPACE)))
-            self._lost = {node: self._lost.get(node, self._clock()) for node in lost}
             self._attachers = {name_of(pod): pod for pod in pods if node_of(pod) in lost}
-            holders = ((self._find_lost_holder(holder, at), at) for _, at, holder in self._seen.copy().values())
-            self._release_at = {node_of(pod): at + _read_patience_s(pod) for pod, at in holders if pod}
+            still = lost.intersection(self._lost)
+            self._release_at = {node: at for node, at in self._release_at.copy().items() if node in still}
+            self._cleared = self._cleared & still
+            self._lost = {node: self._lost.get(node, self._clock()) for node in lost}
             self.wake()
 
     def is_release_ahead(self, node: str) -> bool:
         """Whether to wait with replacing the node's attacher: one that finds the Lease held sleeps for up to 11 s."""
-        return self._clock() < self._release_at.get(node, -inf)
+        if node in self._cleared or node not in map(node_of, self._attachers.values()):
+            return False
+        return self._clock() < max(self._lost[node], self._release_at.get(node, -inf)) + _HOLD_S
 
     def run_once(self) -> None:
+        lost = set(self._lost)
         attachments = list(map(attachment_of, self._cache.list(VOLUME_ATTACHMENT))) if self._attachers else []
         is_waiting = any(each.leaving and each.node in self._lost for each in attachments)
         self.findings = tuple(self._report_wait()) if is_waiting else ()
-        is_urgent = is_waiting or any(self._clock() < at + _AWAITS_DETACH_S for at in self._release_at.values())
-        self.pause_s = 0.25 if is_urgent else 2.0
+        is_recent = any(self._clock() < at + _AWAITS_DETACH_S for at in self._lost.values())
+        self.pause_s = 0.25 if is_waiting or (is_recent and self._attachers) else 2.0
         if self._clock() >= self._names_due_at:
             with suppress(Forbidden, NotFound):
                 self._names = list_granted_names(self._kube, "update", LEASE.plural, NAMESPACE)
             self._names_due_at = self._clock() + _RIGHTS_EVERY_S
         # An old attacher that still lives could finish any other operation after its successor has undone it.
         is_settled = all(each.attached and (not each.leaving or each.node in self._lost) for each in attachments)
+        holding: set[str] = set()
         for name in self._names:
-            with suppress(Conflict, NotFound):
-                self._watch(self._kube.get(LEASE.path(name, NAMESPACE)), may_release=is_waiting and is_settled)
+            with suppress(NotFound):
+                lease = self._kube.get(LEASE.path(name, NAMESPACE))
+                holding.add(self._watch(lease, is_waiting=is_waiting, is_settled=is_settled))
+        self._cleared |= lost - holding
 
-    def _watch(self, lease: Obj, *, may_release: bool) -> None:
+    def _watch(self, lease: Obj, *, is_waiting: bool, is_settled: bool) -> str:
+        """Release the Lease if that is due. Return the lost node whose attacher is still to lose it, if any."""
         name, holder = name_of(lease), (lease.get("spec") or {}).get("holderIdentity") or ""
         if self._seen.get(name, ("",))[0] != revision_of(lease):
             self._seen[name] = revision_of(lease), self._clock(), holder
-        if not may_release or (pod := self._find_lost_holder(holder, self._seen[name][1])) is None:
-            return
-        if self._clock() - self._seen[name][1] >= _read_patience_s(pod):
-            self._kube.put(LEASE.path(name, NAMESPACE), lease | {"spec": lease["spec"] | {"holderIdentity": ""}})
-            text = f"released Lease {NAMESPACE}/{name}: {node_of(pod)} is lost, and holder {holder} missed a renewal"
+        if (pod := self._find_lost_holder(holder, self._seen[name][1])) is None:
+            if holder and self._vacated.pop(name, "") in self._lost:
+                self.news.append(("attacher_took_over", f"CSI attacher {holder} now holds Lease {NAMESPACE}/{name}"))
+            return ""
+        node, due_at = node_of(pod), self._seen[name][1] + _read_patience_s(pod)
+        self._vacated[name] = node
+        self._release_at.setdefault(node, due_at)
+        if self._clock() < due_at or not is_waiting:
+            return node
+        if is_settled:
+            try:
+                self._kube.put(LEASE.path(name, NAMESPACE), lease | {"spec": lease["spec"] | {"holderIdentity": ""}})
+            except Conflict:
+                return node
+            text = f"released Lease {NAMESPACE}/{name}: {node} is lost, and holder {holder} missed a renewal"
             self.news.append(("attacher_lease_released", text))
+        return ""
 
     def _find_lost_holder(self, holder: str, renewed_at: float) -> Obj | None:
         """Return the attacher on a lost node that holds a Lease under this name.

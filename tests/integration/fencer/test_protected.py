@@ -38,13 +38,14 @@ def workloads(world):
         add_pod(world, claim, claim)
 
 
-def fence(world, data=DATA, level="volume", *, lives=False, **fields):
+def fence(world, data=DATA, level="volume", *, lives=False, answers=lambda _node: False, **fields):
     target = replace(Target("n1", protected=(LOGS, data), self_fence_s=1.0), **fields)
     record = new_record(
         target, reason("node-lost", node="n1"), "n2", (LevelConfig(level),), confirmation=Confirmation("root", "")
     )
     records = MemoryRecords()
     deps = FencerDeps(world.kube, records, FencingConfig(), "t", "n2", {}, kubelet_lives=lambda *_: lives)
+    deps = replace(deps, kubelet_answers=answers)
     Run(replace(deps, lost_for_s=lambda _: 99.0, unmounted=lambda *_: lives), record).to_the_end()
     return records.saved[record.id]
 
@@ -121,6 +122,20 @@ def test_an_unprovable_disk_needs_a_node_that_is_off(world, level):
     shared = replace(DATA, unprovable="NFS")
     assert_data_skipped(world, fence(world, shared, level), "detach-no-proof")
     assert_all_freed(world, fence(world, shared, "manual"))
+
+
+def test_a_kubelet_that_answers_just_before_the_deletion_keeps_its_pods(world):
+    record = fence(world, answers=lambda node: has_taint(world.get_node(node), FENCED))
+    assert {name: why.code for name, why in record.skipped.items()} == dict.fromkeys(("data", "logs"), "node-returned")
+    assert (world.pods(), len(world.attachments())) == (["data", "logs"], 2)
+
+
+def test_an_answer_holds_up_neither_an_operator_nor_the_fence_of_a_node_that_is_not_ready(world):
+    assert_all_freed(world, fence(world, answers=lambda _: True, ordered=True))
+    add_pod(world, "data", "data")
+    status = {"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}
+    world.kube.patch_merge(f"{NODE.path('n1')}/status", status)
+    assert_all_freed(world, fence(world, answers=lambda _: True))
 
 
 def test_a_node_that_is_back_keeps_its_pods_unless_an_operator_insists(world):

@@ -107,16 +107,55 @@ def lose_holder_before_its_detach(**options):
     cluster.attach("n1")
     cluster.chore.note_lost([])
     cluster.chore.note_lost(["n1"])
+    cluster.chore.run_once()
     return cluster
 
 
-def test_the_replacement_waits_until_the_lease_can_be_released_and_no_longer():
+def test_a_holder_that_goes_on_renewing_delays_the_replacement_only_once():
     cluster = lose_holder_before_its_detach()
     cluster.time += 5.9
-    assert cluster.chore.is_release_ahead("n1")
     cluster.renew("csi-1")
-    cluster.list_releases(0.1)
+    cluster.list_releases(3)
+    assert cluster.chore.is_release_ahead("n1")
+    cluster.list_releases(0.2)
     assert not cluster.chore.is_release_ahead("n1")
+
+
+@pytest.mark.parametrize("waited_s", [0, 3, 8])
+def test_a_new_leader_releases_the_lease_before_it_replaces_the_attacher(waited_s):
+    """waited_s: from its election until the fence, which asks for the detach a moment later."""
+    cluster = Cluster()
+    cluster.attach("n1")
+    cluster.chore = chore = AttacherLease(cluster.kube, cluster.cache, lambda: cluster.time)
+    elected = cluster.time
+    for _ in range(waited_s):
+        chore.run_once()
+        cluster.time += 1
+    chore.note_lost(["n1"])
+    assert chore.is_release_ahead("n1")
+    assert (cluster.list_releases(0), chore.is_release_ahead("n1")) == ([], True)
+    cluster.cache.change(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n1"), metadata=DELETING)
+    while chore.is_release_ahead("n1"):
+        releases = cluster.list_releases(0.25)
+    assert (len(releases), cluster.time - elected) == (1, max(6, waited_s + 0.25))
+
+
+def test_the_replacement_does_not_wait_for_a_lease_that_is_held_elsewhere_or_cannot_be_read():
+    assert not lose_holder_before_its_detach(holder="csi-2").chore.is_release_ahead("n1")
+    cluster = Cluster()
+    unread = AttacherLease(cluster.kube, cluster.cache, lambda: cluster.time)
+    unread.note_lost(["n1"])
+    cluster.time += 3
+    assert not unread.is_release_ahead("n1")
+
+
+def test_the_next_holder_of_the_lease_is_reported_once():
+    cluster = Cluster()
+    cluster.list_releases(6)
+    for holder in ("", "csi-2", "csi-2"):
+        cluster.renew(holder)
+        cluster.list_releases(1)
+    assert [code for code, _ in cluster.chore.news] == ["attacher_lease_released", "attacher_took_over"]
 
 
 def test_without_the_right_the_replacement_waits_for_nothing():

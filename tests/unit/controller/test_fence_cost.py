@@ -58,8 +58,10 @@ def time_until_fence(world, node):
     [
         ([], "", 0),
         ([(0.3, 0.3)], "", 0),
-        ([(5, 5)], "", 1.5),
-        ([(20, 10)], "", 4.5),
+        ([(2, 2)], "", 2),
+        ([(5, 5)], "", 8),
+        ([(20, 10)], "", 8),
+        ([(40, 20)], "", 9),
         ([(240, 60)], "", 10),
         ([(0.3, 0.3), (0.3, 0.3), (90, 0.3)], "", 0),
         ([(20, 10)] * 3 + [(0.3, 0.3)] * 2, "", 0),
@@ -81,7 +83,7 @@ def test_a_known_driver_has_assumed_times_also_when_the_record_is_damaged():
     world.etcd.values[STORAGE_TIMES] = {"com.tencent.cloud.csi.cbs": {"detach": ["slow"]}}
     world.lead()
     assert STORAGE_TIMES in world.cluster_state.unusable
-    assert time_until_fence(world, node) == pytest.approx(1.5)
+    assert time_until_fence(world, node) == pytest.approx(8)
 
 
 def test_short_interruptions_move_nothing():
@@ -110,7 +112,7 @@ def test_a_flickering_node_gets_no_new_wait():
 
 
 @pytest.mark.parametrize(
-    ("task", "other_ms", "wait_s"), [("start", 15_000, 4.5), ("promote", 15_000, 0), ("start", 300, 0)]
+    ("task", "other_ms", "wait_s"), [("start", 15_000, 8), ("promote", 15_000, 0), ("start", 300, 0)]
 )
 def test_a_primary_or_a_fast_disk_on_the_node_cancels_the_wait(task, other_ms, wait_s):
     state, agent = NodeState("n1"), Agent("ocf", "dummy", "hamgr")

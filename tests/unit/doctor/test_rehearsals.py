@@ -230,6 +230,16 @@ def test_of_many_nodes_one_tests_the_registry_and_all_confirm_a_missing_image(wo
     assert judge(world.settle()) == "no (image-missing)"
 
 
+def test_all_candidates_pull_the_image_while_its_node_has_time_to_return(world):
+    for number in range(4, 8):
+        world.add_node(f"n{number}")
+    start_without_images(world)
+    tested = answer_pulls(world)
+    world.parts.awaited.add("n1")
+    world.settle()
+    assert (len(tested), {*tested, *answer_pulls(world)}) == (1, {f"n{number}" for number in range(2, 8)})
+
+
 def test_the_image_of_a_replacement_is_pulled_at_once_on_its_node(world):
     world.kube.objects[NODE.path("n2")] = {}
     world.start().add_own_pod("db-2", "n2", {"phase": "Pending"})

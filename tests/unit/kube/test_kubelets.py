@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from fixtures.waiting import wait_until
 
-from hamgr.kube.kubelets import Contact, Heard, Kubelets, dial_port, port_of
+from hamgr.kube.kubelets import Contact, Heard, Kubelets, check_answer, dial_port, port_of
 
 
 @pytest.fixture
@@ -42,8 +42,12 @@ def test_whatever_a_process_says_is_an_answer(listener: socket.socket) -> None:
     thread = threading.Thread(target=hang_up)
     thread.start()
     port = listener.getsockname()[1]
-    assert [dial_port("127.0.0.1", port) for _ in range(2)] == [Heard.ANSWER] * 2
+    assert dial_port("127.0.0.1", port) is Heard.ANSWER
+    addresses = [{"type": "InternalIP", "address": "127.0.0.1"}]
+    local = {"status": {"addresses": addresses, "daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}}
+    assert check_answer(local)
     thread.join()
+    assert not check_answer(local)  # now nobody reads
 
 
 def node(name: str = "n1", **status: Any) -> dict[str, Any]:
