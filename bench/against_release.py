@@ -38,7 +38,7 @@ def crash_host(cluster: ProtectedCluster, clients: KeyValueClients, name: str) -
 
 
 def measure(cluster: ProtectedCluster, image: str, runs: int) -> float:
-    cluster.install(f"--set=profile=light,image.repository={image}", "--wait")
+    cluster.install(f"--set=profile=light,fencing.wait=0s,image.repository={image}", "--wait")
     cluster.await_whole(1)
     clients = KeyValueClients(cluster, ["shop"])
     outages = [crash_host(cluster, clients, f"{image}-{run}") for run in range(runs)]

@@ -116,6 +116,7 @@ class CloudCluster(DemoCluster):
             apply_objects(self.sandbox, map(_make_decoy, self.sandbox.node_names))
         if self.setup.profile:
             more = ["--set=replaceAttacher=true,attacherLease=attacher"] if self.setup.has_attacher_pod else []
+            more += [f"--set=fencing.wait={self.setup.wait}"] if self.setup.wait else []
             install_chart(self.sandbox, f"--set=etcd.size=1Gi,profile={self.setup.profile}", *more)
             wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
             say("hamgr is installed")
@@ -217,11 +218,11 @@ class CloudCluster(DemoCluster):
             and ("pair" not in self.running or REPLICATED.is_whole(status))
             and ("adopted" not in self.running or any(each.warm for each in status.leaves() if each.id == "adopted"))
             and not self.pods(LABEL_PULLS_FOR)
-            and (self.setup != ETCD or all(self.etcd.read(node, "leader") for node in nodes))
+            and (self.setup.profile != "etcd" or all(self.etcd.read(node, "leader") for node in nodes))
         )
 
     def list_leaders(self, node: str) -> set[str]:
-        found = {"hamgr": self.leader() == node, "etcd": self.setup == ETCD and self.etcd.is_leader(node)}
+        found = {"hamgr": self.leader() == node, "etcd": self.setup.profile == "etcd" and self.etcd.is_leader(node)}
         return {name for name, is_there in found.items() if is_there}
 
     def place_leaders(self, host: str, wanted: frozenset[str]) -> bool:
@@ -229,6 +230,6 @@ class CloudCluster(DemoCluster):
         wrong = self.list_leaders(host) ^ wanted
         if "etcd" in wrong:
             self.etcd.move_leader(host if "etcd" in wanted else min(set(self.sandbox.node_names) - {host}))
-        if "hamgr" in wrong and self.setup == ETCD:  # without decoys, the leader leaves the host by itself
+        if "hamgr" in wrong and self.setup.profile == "etcd":  # without decoys, the leader leaves the host by itself
             self.etcd.revoke_lease(host, "leader")  # any daemon may win the election
         return not wrong

@@ -11,11 +11,12 @@ MODES = ("pair", "adopted", "protected")
 
 
 class Setup(NamedTuple):
-    """One cluster. profile: the chart's; empty for a cluster without hamgr."""
+    """One cluster. profile: the chart's; empty for a cluster without hamgr. wait: `fencing.wait`, if it is set."""
 
     profile: str
     nodes: int = 3
     has_attacher_pod: bool = False
+    wait: str = ""
 
 
 ETCD, LIGHT, PLAIN = Setup("etcd"), Setup("light"), Setup("", 2)
@@ -37,6 +38,7 @@ CASES = {
     "pair": Case("Replicated pair", ETCD, "pair"),
     "adopted": Case("Adopted", ETCD, "adopted"),
     "protected": Case("Protected", ETCD),
+    "no-wait": Case("Protected, fencing.wait: 0s", Setup("etcd", wait="0s"), versus="protected"),
     "leaders": Case("Protected, with both leaders", ETCD, versus="protected", leaders=frozenset({"hamgr", "etcd"})),
     "one-way": Case("Protected, inbound packets dropped", ETCD, versus="protected", is_one_way=True),
     "light": Case("Protected, light profile", LIGHT, versus="protected"),

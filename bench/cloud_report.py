@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
 from statistics import median
 
 from cloud_plan import CASES, STORAGE_S
@@ -32,59 +34,82 @@ class Run:
         return self.intact and (self.recovered or self.case == "plain")
 
 
-def _group(runs: Sequence[Run]) -> dict[str, list[Run]]:
-    return {case: own for case in CASES if (own := [run for run in runs if run.case == case])}
+@dataclass(frozen=True, slots=True)
+class Bar:
+    """The published figures of a case. note: how its setup differed from the one that the case has now."""
+
+    faults: int
+    median_s: float
+    least_s: float
+    most_s: float
+    floor_s: float | None
+    recovered: bool
+    note: str = ""
+
+    def __str__(self) -> str:
+        if not self.recovered:
+            return f"still down after {self.most_s:.0f} s"
+        spread = f" ({self.least_s:.1f}-{self.most_s:.1f})" if self.faults > 1 else ""
+        return f"{self.median_s:.1f} s{spread}" + (f", {self.note}" if self.note else "")
 
 
-def _median_s(runs: Sequence[Run]) -> float:
-    return median(run.outage_s for run in runs)
-
-
-def _compute_floor_s(runs: Sequence[Run]) -> float | None:
+def _summarize(runs: Sequence[Run]) -> Bar:
+    outages, failed = [run.outage_s for run in runs], [run.outage_s for run in runs if not run.recovered]
     starts = [run.start_s for run in runs if run.start_s is not None]
-    return 2 * STORAGE_S + median(starts) if starts else None
+    floor_s = round(2 * STORAGE_S + median(starts), 2) if starts else None
+    return Bar(len(runs), round(median(failed or outages), 2), min(outages), max(outages), floor_s, not failed)
 
 
-def _describe(runs: Sequence[Run]) -> str:
-    outages = sorted(run.outage_s for run in runs)
-    if not all(run.recovered for run in runs):
-        return f"still down after {outages[-1]:.0f} s"
-    return f"{_median_s(runs):.1f} s" + (f" ({outages[0]:.1f}-{outages[-1]:.1f})" if len(runs) > 1 else "")
+def merge_bars(stored: Mapping[str, Bar], runs: Sequence[Run]) -> dict[str, Bar]:
+    """Return the bars of these runs, and the stored ones of the other cases."""
+    measured = {case: _summarize(own) for case in CASES if (own := [run for run in runs if run.case == case])}
+    return {case: bar for case in CASES if (bar := measured.get(case) or stored.get(case))}
 
 
-def list_report_lines(runs: Sequence[Run]) -> Iterator[str]:
+def load_bars(file: Path) -> dict[str, Bar]:
+    """Raises ValueError, TypeError, AttributeError."""
+    return {case: Bar(**each) for case, each in json.loads(file.read_text()).items()} if file.exists() else {}
+
+
+def save_bars(file: Path, bars: Mapping[str, Bar]) -> None:
+    lines = (f" {json.dumps(case)}: {json.dumps(asdict(bar))}" for case, bar in bars.items())
+    file.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def list_report_lines(bars: Mapping[str, Bar], runs: Sequence[Run]) -> Iterator[str]:
     """Yield a Markdown table, and the result of the audits."""
-    groups = _group(runs)
     yield "| Case | Faults | Outage: median (range) | Floor | Compared |"
     yield "| --- | --- | --- | --- | --- |"
-    for case, own in groups.items():
-        floor_s, other, ratio = _compute_floor_s(own), groups.get(versus := CASES[case].versus), ""
-        if other and all(run.recovered for run in own + other):
-            ratio = f"{_median_s(own) / _median_s(other):.2f} times `{versus}`"
-        floor = f"{floor_s:.1f} s" if floor_s else ""
-        yield f"| `{case}` | {len(own)} | {_describe(own)} | {floor} | {ratio} |"
+    for case, bar in bars.items():
+        other, ratio = bars.get(versus := CASES[case].versus), ""
+        if other and bar.recovered and other.recovered and bar.note == other.note:
+            ratio = f"{bar.median_s / other.median_s:.2f} times `{versus}`"
+        floor = f"{bar.floor_s:.1f} s" if bar.floor_s else ""
+        yield f"| `{case}` | {bar.faults} | {bar} | {floor} | {ratio} |"
     loads, failed = [run.load for run in runs], sum(not run.passed for run in runs)
     audited = f"{sum(run.rows for run in runs)} acknowledged rows audited"
     yield f"\n{len(runs)} runs, {failed} failed, {audited}, load {min(loads):.0f} to {max(loads):.0f}"
+    if kept := [case for case in bars if all(run.case != case for run in runs)]:
+        yield f"Not measured now, but kept: {', '.join(kept)}"
 
 
-def draw_chart(runs: Sequence[Run]) -> str:
+def draw_chart(bars: Mapping[str, Bar]) -> str:
     """Return an SVG with a bar for each case, and a mark at its floor."""
-    scale, y = _BARS / max(run.outage_s for run in runs), 2 * _ROW
+    scale, y = _BARS / max(bar.most_s for bar in bars.values()), 2 * _ROW
     legend = f"Disks detach in {STORAGE_S:g} s and attach in {STORAGE_S:g} s. The mark adds only MariaDB's own start."
     parts = [
         f'<text x="10" y="{_ROW}" font-size="15">Time without writes after the loss of a host: median (range)</text>',
         f'<text x="10" y="{y - 4}">{legend}</text>',
     ]
-    for name, own in _group(runs).items():
+    for name, bar in bars.items():
         y += _ROW
-        case, width = CASES[name], round(scale * _median_s([run for run in own if not run.recovered] or own))
+        case, width = CASES[name], round(scale * bar.median_s)
         parts += [
             f'<text x="{_LEFT - 8}" y="{y}" text-anchor="end">{case.title}</text>',
             f'<rect x="{_LEFT}" y="{y - 13}" width="{width}" height="16" fill="{_COLORS[case.system]}"/>',
-            f'<text x="{_LEFT + width + 6}" y="{y}">{_describe(own)}</text>',
+            f'<text x="{_LEFT + width + 6}" y="{y}">{bar}</text>',
         ]
-        if floor_s := _compute_floor_s(own):
+        if floor_s := bar.floor_s:
             parts.append(f'<rect x="{_LEFT + round(scale * floor_s)}" y="{y - 13}" width="1" height="16"/>')
     size = f'width="{_LEFT + _BARS + 150}" height="{y + 16}"'
     head = f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="12">'

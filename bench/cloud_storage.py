@@ -1,6 +1,7 @@
 """The loss of a MariaDB's host on a real Kubernetes with slow disks: hamgr from its chart, and two baselines.
 
-Each run is saved as it ends, and --resume adds the missing ones. Name cases to measure a part.
+Each run is saved as it ends, and --resume adds the missing ones. Name cases to measure a part: the other bars
+keep their figures, which are stored beside the chart in a file with the suffix .json.
 Exit code 1: a row was lost or doubled, two servers wrote in turns, or a system did not recover.
 """
 
@@ -24,7 +25,7 @@ from typing import Any
 
 from cloud_cluster import PATIENCE_S, CloudCluster, wait_for
 from cloud_plan import CASES, REGISTRY_MBITS, Case, plan_faults
-from cloud_report import Run, draw_chart, list_report_lines
+from cloud_report import Bar, Run, draw_chart, list_report_lines, load_bars, merge_bars, save_bars
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
 from hamgr_sandbox.demo.scenario import CREATE
@@ -176,6 +177,13 @@ def _load_runs(saved: Path) -> list[Run]:
         sys.exit(f"cloud_storage: {saved} is damaged, or of another version; run without --resume and --report")
 
 
+def _load_stored(figures: Path) -> dict[str, Bar]:
+    try:
+        return load_bars(figures)
+    except (AttributeError, TypeError, ValueError):
+        sys.exit(f"cloud_storage: {figures} is damaged; restore it, or delete it and measure all cases")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)}; default: all")
@@ -192,15 +200,18 @@ def main() -> int:
         parser.error(f"unknown case {unknown.pop()!r}: choose from {', '.join(CASES)}")
     if options.runs < 1:
         parser.error("--runs must be at least 1")
-    saved = options.dir / "runs.json"
+    saved, figures = options.dir / "runs.json", options.chart.with_suffix(".json")
     try:
+        stored = _load_stored(figures)
         runs = _load_runs(saved) if options.resume or options.report else []
         if not options.report:
             _run_missing(options, runs, saved)
         if not runs:
             sys.exit(f"cloud_storage: {saved} has no runs")
-        print("\n".join(list_report_lines(runs)))
-        options.chart.write_text(draw_chart(runs))
+        bars = merge_bars(stored, runs)
+        print("\n".join(list_report_lines(bars, runs)))
+        save_bars(figures, bars)
+        options.chart.write_text(draw_chart(bars))
     except (NotInTime, SandboxError, ApiError, OSError) as error:
         sys.exit(f"cloud_storage: {error}; --resume continues")
     except KeyboardInterrupt:

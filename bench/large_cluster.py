@@ -120,9 +120,9 @@ def crash(sandbox: Sandbox, workloads: int) -> float:
 
 
 def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
-    install_chart(sandbox, "--set=etcd.size=1Gi,protectAllNamespaces=true", "--wait")
+    install_chart(sandbox, "--set=etcd.size=1Gi,protectAllNamespaces=true,fencing.wait=1500ms", "--wait")
     sandbox.storage.slow("detach", 5.0)
-    sandbox.storage.slow("attach", 5.0)  # hamgr times the first attach, so every crash gets the wait for slow storage
+    sandbox.storage.slow("attach", 5.0)
     apply_objects(sandbox, make_deployment("real"))
     wait_for(lambda: find_host(sandbox) and run_plugin(sandbox, "protect", "deployment/real", "--yes"), "protect")
     alone_s = median(crash(sandbox, 1) for _ in range(options.crashes))
