@@ -49,7 +49,8 @@ def site(request, tmp_path):
             keys = (f"--from-literal={name}={value}" for name, value in cloud.params.items())
             cluster.kubectl("create", SYSTEM, "secret", "generic", "cloud-keys", *keys)
             start_databases(cluster)
-            cluster.install(f"--set=profile={profile},etcd.size=1Gi,protectOnly=true,powerFence=secret/cloud-keys")
+            values = f"profile={profile},etcd.size=1Gi,protectOnly=true,powerFence=secret/cloud-keys"
+            cluster.install(f"--set={values}", "--set=fencing.wait=1500ms")  # as for the published figures
             cluster.await_hamgr()
             for name in ("mariadb", "shop"):
                 cluster.find_user(f"data-{name}")

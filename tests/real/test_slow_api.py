@@ -34,7 +34,7 @@ def cluster(tmp_path_factory):
         made.sandbox.up()
         with relaying_pods(made.sandbox) as made.relay:
             made.apply(make_deployment("shop"))
-            made.install("--set=profile=light", "--wait")
+            made.install("--set=profile=light,fencing.wait=0s", "--wait")
             made.find_user("data-shop")
             made.run_plugin("protect", "deployment/shop", "--yes")
             made.await_whole(1)
