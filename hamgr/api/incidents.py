@@ -159,7 +159,7 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         )
         ordered = _is_order(event) and not busy and stories and _has_ended(stories[-1])
         if another or struck or ordered or (_is_drill(event) and not busy) or (not busy and at - last > _REST_S):
-            stories.append(_Story())
+            stories.append(_Story(_take_wait(stories, event, at)))
         stories[-1].noted.append(_Noted(number, at, event))
         busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
         last = at
@@ -167,6 +167,18 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         if fence.started_at and (story := _story_at(stories, seconds(fence.started_at))):
             story.fences.append(fence)
     return _joined(stories)
+
+
+def _take_wait(stories: list[_Story], loss: Event, at: float) -> list[_Noted]:
+    """Remove from the last story the beginning of the wait that has ended with this loss of a node, and return it."""
+    if not stories or loss.code != "node" or loss.level == "info":
+        return []
+    own = (each for each in stories[-1].of("node_awaited") if each.event.node == loss.node)
+    waits = [each for each in own if at - each.at <= each.event.data.get("wait_s", 0.0) + _AFTERMATH_S][-1:]
+    stories[-1].noted = [each for each in stories[-1].noted if each not in waits]
+    if not stories[-1].noted:
+        stories.pop()
+    return waits
 
 
 def _joined(stories: Sequence[_Story]) -> list[_Story]:

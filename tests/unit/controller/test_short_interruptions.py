@@ -7,6 +7,7 @@ from fixtures.protected_world import DRIVER, READY, ProtectedWorld, make_volume
 
 from hamgr.api.events import Event
 from hamgr.api.incident import text_of
+from hamgr.api.incidents import incidents
 from hamgr.api.workload_outages import list_workload_outages
 from hamgr.kube.cache import _trimmed
 from hamgr.kube.kubelets import Contact
@@ -150,3 +151,10 @@ def test_the_incident_names_the_shares_of_the_wait_and_of_the_attacher():
     shares = {"waiting": 8, "attacher": 4, "disk": 5.5}
     assert {owner: outage.spent[owner] for owner in shares} == pytest.approx(shares, abs=0.6)
     assert sum(outage.spent.values()) == pytest.approx(outage.took_s, abs=0.01)
+
+
+def test_a_long_wait_belongs_to_the_incident_that_follows_it():
+    world = CutWorld("fencing: {wait: 30s}\n")
+    world.cut(60)
+    steps = [step.text for step in incidents(enumerate(world.events), [])[-1].steps]
+    assert any("gets up to 30 s to return" in text for text in steps)
