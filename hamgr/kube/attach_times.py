@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-_TOOK_S = "hamgr.io/attach-seconds"  # only in the cache's copy of a VolumeAttachment's status
+_TOOK_S = "attachSeconds"  # only in the cache's copy of a VolumeAttachment's status
 
 
 def note_attach_time(attachment: dict[str, Any], managed_fields: Iterable[Mapping[str, Any]]) -> None:
