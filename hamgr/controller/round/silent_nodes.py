@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from math import inf
 
 from hamgr.api.status import Finding
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.parts import Parts
 from hamgr.kube.nodes import is_declared_off
@@ -81,9 +82,12 @@ class SilentNodes:
         return True
 
     def _measure_silence(self, node: str, now: float) -> _Silence:
-        unheard_s = self._parts.observations.measure_silence_s(node)
-        silent_s = max(unheard_s, self._parts.observations.measure_kubelet_silence_s(node), DETECTION_S)
-        return _Silence(now - silent_s, now - max(0.0, unheard_s - DETECTION_S))
+        """A hamgrd or a kubelet may have ended long before the silence, so only the one that was alive counts."""
+        observations = self._parts.observations
+        silent_s = unheard_s = observations.measure_silence_s(node)
+        if not unheard_s or self._parts.cluster_state.membership(node) is not MembershipState.MEMBER:
+            silent_s = observations.measure_kubelet_silence_s(node)
+        return _Silence(now - max(silent_s, DETECTION_S), now - max(0.0, unheard_s - DETECTION_S))
 
     def list_findings(self) -> Iterator[Finding]:
         return (

@@ -133,6 +133,12 @@ def test_the_silence_of_a_kubelet_counts_where_there_are_no_heartbeats():
     assert world.leader.node_monitor.silent_nodes.due_at == pytest.approx(world.time + 5)
 
 
+def test_a_kubelet_that_has_stopped_earlier_does_not_shorten_the_wait():
+    world = CutWorld()
+    world.observations.measure_kubelet_silence_s = lambda _node: 20.0
+    assert world.cut(60) == pytest.approx(10)
+
+
 def test_the_incident_names_the_shares_of_the_wait_and_of_the_attacher():
     world = CutWorld()
     world.cut(60)
