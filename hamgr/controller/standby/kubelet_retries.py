@@ -15,7 +15,7 @@ from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import ANNOTATION_RETRIED, POD, Obj, name_of, namespace_of, uid_of
 
-_PAUSES_S = (1.0, 1.0, 2.0)  # before each change
+_PAUSES_S = (1.0, 1.0, 2.0, 2.0, 2.0)  # before each change; two are needed after the last error
 
 
 class KubeletRetries(Chore):
