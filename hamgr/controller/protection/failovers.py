@@ -107,7 +107,10 @@ class Failovers:
             except Exception:  # one odd object must not stop the other failovers
                 log.exception("failover_step_failed", workload=failover.workload)
             has_changed |= before != (failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since)
-        self._moves.leave_unready_nodes(holders, self._list_open())
+        try:
+            self._moves.leave_unready_nodes(holders, self._list_open())
+        except Exception:  # as above
+            log.exception("unready_nodes_not_checked")
         self.acquitted_nodes = self._moves.list_acquitted_nodes(self._list_open(), holders.records)
         self._watch.ask(frozenset(self._asked))
         self._reports.follow(subjects)
