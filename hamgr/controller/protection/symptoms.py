@@ -32,6 +32,7 @@ UNMOUNT_AFTER_STOP_S = 15.0  # a kubelet reports its mounts every 10 s
 CRASHES = 2  # failed restarts that make a crash loop
 
 _LONGEST_MOUNT_RETRY_S, _SANDBOX_RETRY_S = 125.0, 20.0
+_RECALL_S = 5.0  # by then a new leader has read which pods the last one reached
 _EARLY_EVIDENCE_S = 120.0  # probes fail for a while before the outage shows
 _ENDED_BY_KUBELET = (0, 137, 143)
 _NO_SPACE = re.compile(r"no space left|disk (is )?full|table \S+ is full|disk quota exceeded", re.IGNORECASE)
@@ -277,7 +278,8 @@ def _check_crash_loop(seen: Symptoms, pod: Obj, servers: list[Server]) -> Fault 
     if seen.moved_from:
         return Fault(Cause.WORKLOAD, f"the fault has followed it from {seen.moved_from} to {seen.node}. {logs}")
     if seen.crashes is None:
-        return Fault(Cause.WORKLOAD, f"this pod has never served, so its configuration is the likely cause. {logs}")
+        text = f"it has not seen this pod serve, so its configuration is the likely cause. {logs}"
+        return Fault(Cause.WORKLOAD, text, seen.unchanged_s >= _RECALL_S)
     # The pod's count includes the restarts of a sidecar, so each container must have failed to restart by itself.
     since = seen.down_since - _EARLY_EVIDENCE_S
     have_failed = all(each.restarts >= CRASHES and not each.has_run_before(since) for each in servers)

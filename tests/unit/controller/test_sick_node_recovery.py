@@ -584,6 +584,17 @@ def test_an_unexplained_crash_loop_is_moved_exactly_once_whoever_leads(world, se
     assert "the fault has followed it from n3 to n2" in world.read_status()
 
 
+def test_a_new_leader_does_not_blame_the_configuration_before_it_has_read_which_pods_were_reached(world):
+    reach(world)
+    reached, world.sightings.reached = world.sightings.reached, {}
+    world.back_off(restarts=1)
+    world.lead()
+    world.pass_time(2)
+    world.sightings.reached = reached
+    world.pass_time(10)
+    assert [each.text for each in world.events if "configuration" in each.text] == []
+
+
 def test_a_crashing_pod_that_an_operator_has_replaced_on_the_same_mount_is_moved(world):
     world.back_off(restarts=1)
     world.pass_time()
