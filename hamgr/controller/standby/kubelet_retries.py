@@ -1,8 +1,8 @@
 """Ends a kubelet's back-off for a pod that waits for its disk.
 
 The API server may refuse a kubelet the claim of a pod that was bound a moment ago ("no relationship found between
-node"). The kubelet then leaves the pod alone for 10 to 15 s, and its next try can fail on an error that it kept from
-the first. Any change of the pod's annotations makes it try at once, and does not disturb a try that is under way.
+node"). The kubelet then leaves the pod alone for 10 to 15 s. Any change of the pod's annotations makes it try at once,
+and does not disturb a try that is under way. The annotation is removed again, so that the pod keeps no mark.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import ANNOTATION_RETRIED, POD, Obj, name_of, namespace_of, uid_of
 
-_PAUSES_S = (1.0, 1.0, 2.0, 2.0, 2.0)  # before each change; two are needed after the last error
+_PAUSES_S = (1.0, 2.0)  # before each change
 
 
 class KubeletRetries(Chore):
@@ -39,8 +39,10 @@ class KubeletRetries(Chore):
         for uid, (count, last_at) in unfinished.items():
             if self._clock() - last_at >= _PAUSES_S[count]:
                 self._changes[uid] = count + 1, self._clock()
-                metadata = {"uid": uid, "annotations": {ANNOTATION_RETRIED: f"{self._now():.0f}"}}
-                with suppress(Conflict, Forbidden, Invalid, NotFound):  # the kubelet tries again by itself
-                    self._kube.patch_merge(
-                        POD.path(name_of(pods[uid]), namespace_of(pods[uid])), {"metadata": metadata}
-                    )
+                self._change(pods[uid])
+
+    def _change(self, pod: Obj) -> None:
+        with suppress(Conflict, Forbidden, Invalid, NotFound):  # the kubelet tries again by itself
+            for value in (f"{self._now():.0f}", None):
+                metadata = {"uid": uid_of(pod), "annotations": {ANNOTATION_RETRIED: value}}
+                self._kube.patch_merge(POD.path(name_of(pod), namespace_of(pod)), {"metadata": metadata})

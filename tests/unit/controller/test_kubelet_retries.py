@@ -23,10 +23,10 @@ def list_patches(waits_for_s, refusals=()):
     return [body["metadata"] for _, _, body, _ in kube.requests]
 
 
-@pytest.mark.parametrize(("waits_for_s", "at"), [(0.9, []), (3, ["1", "2"]), (30, ["1", "2", "4", "6", "8"])])
-def test_a_waiting_pod_is_changed_five_times_at_most(waits_for_s, at):
+@pytest.mark.parametrize(("waits_for_s", "at"), [(0.9, []), (2, ["1", None]), (30, ["1", None, "3", None])])
+def test_a_waiting_pod_is_changed_twice_at_most_and_keeps_no_mark(waits_for_s, at):
     assert list_patches(waits_for_s) == [{"uid": "u", "annotations": {ANNOTATION_RETRIED: each}} for each in at]
 
 
 def test_a_refused_change_is_not_repeated_for_ever():
-    assert len(list_patches(30, [("PATCH", PATH, 403, "denied by a webhook")])) == 5
+    assert len(list_patches(30, [("PATCH", PATH, 403, "denied by a webhook")])) == 2
