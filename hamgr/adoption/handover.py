@@ -104,7 +104,10 @@ class Handover:
             if labels[LABEL_CLUSTER] != cluster:
                 raise AdoptionError(f"{refusal} the hamgr cluster {labels[LABEL_CLUSTER]}. Release it first")
             if LABEL_INSTANCE in labels:
-                raise AdoptionError(f"{refusal} a replicated set. Run `hamgr config restore`")
+                self.require_current_data()
+                raise AdoptionError(
+                    f"{refusal} a replicated set. Run `hamgr config restore`, or `replicate` for a pair"
+                )
             return labels.get(LABEL_RESOURCE, "")
         return ""
 

@@ -7,8 +7,8 @@ and the workload's own pod starts only after the disks are detached. Each step c
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 
+from hamgr.adoption.freeing import DiskFreeing
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.resources import make_resource_id
 from hamgr.adoption.set_claims import plan_unmarking
@@ -16,9 +16,7 @@ from hamgr.adoption.shared_claims import is_bystander, require_sole_writer
 from hamgr.adoption.shared_steps import delete_revisions, give_back, remove_leftovers, restore_services
 from hamgr.adoption.steps import Change, Do, Phase, Step, run_phases
 from hamgr.adoption.workload import AdoptionError, Workload
-from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.nodes import ready
 from hamgr.kube.objects import (
     ANNOTATION_KEPT_BY,
     ANNOTATION_LENT,
@@ -29,7 +27,6 @@ from hamgr.kube.objects import (
     LABEL_RESOURCE,
     LABEL_ROLE,
     LABEL_SERVES,
-    NODE,
     POD,
     PVC,
     ROLE_ACTIVE,
@@ -37,25 +34,16 @@ from hamgr.kube.objects import (
     STATEFUL_SET,
     Obj,
     annotations_of,
-    is_terminating,
     labels_of,
     name_of,
     namespace_of,
-    revision_of,
-    uid_of,
 )
-from hamgr.kube.pods import delete_gracefully, has_ended, has_run, node_of
+from hamgr.kube.pods import has_ended
 from hamgr.kube.services import selects
 from hamgr.kube.volumes import (
-    UnusableVolume,
-    attachments,
-    delete_attachment,
-    in_use,
-    note_not_attached,
-    resolve_pv,
     written_claims,
 )
-from hamgr.kube.workloads import has_gate, is_adopted
+from hamgr.kube.workloads import is_adopted
 
 _ADMITTED = {LABEL_ROLE: ROLE_ACTIVE, LABEL_SERVES: "yes"}
 
@@ -138,7 +126,7 @@ class OfflineRelease:
             *self._unmarking,
             *map(Change, self._marks),
             *restore_services(workload, self._services),
-            Do(text, self._free_disks),
+            Do(text, DiskFreeing(handover).free),
             *give_back(handover, workload.make_patch(lent=False)),
             delete_revisions(handover, self._revisions, is_adopted),
             *remove_leftovers(handover),
@@ -147,55 +135,3 @@ class OfflineRelease:
 
     def run(self) -> None:
         run_phases(self.list_phases(), self._handover, None)
-
-    def _free_disks(self) -> None:
-        self._handover.wait(lambda: self._stop_pods() or self._detach_disks() or self._remove_finalizers())
-
-    def _stop_pods(self) -> str:
-        """Parked pods go first, or they would start on the freed disk."""
-        pods = sorted(self._handover.list_hamgr_pods(), key=has_run)
-        with suppress(Conflict, NotFound):
-            for pod in pods:
-                if not is_terminating(pod):
-                    delete_gracefully(self._kube, pod)
-                elif not has_run(pod) and self._advise_on(node_of(pod)):  # had it got the disk, that stays attached
-                    self._kube.delete(POD.path(name_of(pod), namespace_of(pod)), uid=uid_of(pod), grace=0)
-        return next((f"pod {name_of(pod)} to stop{self._advise_on(node_of(pod))}" for pod in reversed(pods)), "")
-
-    def _detach_disks(self) -> str:
-        """Kubernetes never detaches a disk that hamgr has attached for a pod which it did not get to create."""
-        if any(node_of(pod) and not has_gate(pod) for pod in self._workload.list_pods(self._kube)):
-            return ""  # an earlier run has started the workload's own pod
-        names = filter(None, (claim["spec"].get("volumeName") for claim in self._handover.read_claims()))
-        with suppress(Forbidden, UnusableVolume):
-            for volume in [resolve_pv(self._kube, name) for name in names]:
-                for attached in attachments(self._kube, volume):
-                    with suppress(Forbidden, NotFound, Conflict):
-                        node = self._kube.get(NODE.path(attached.node))
-                        if ready(node) and volume.unique_name not in in_use(node):
-                            note_not_attached(self._kube, node, volume)
-                            delete_attachment(self._kube, attached.name, attached.uid, attached.revision)
-                    return f"Kubernetes to detach {volume.pv}{self._advise_on(attached.node)}"
-        return ""
-
-    def _remove_finalizers(self) -> str:
-        for claim in self._handover.read_claims():
-            if FINALIZER in (finalizers := claim["metadata"].get("finalizers") or []):
-                metadata = {
-                    "uid": uid_of(claim),
-                    "resourceVersion": revision_of(claim),
-                    "finalizers": [name for name in finalizers if name != FINALIZER],
-                    "annotations": {ANNOTATION_KEPT_BY: None},
-                }
-                try:
-                    self._kube.patch_merge(PVC.path(name_of(claim), namespace_of(claim)), {"metadata": metadata})
-                except (Conflict, NotFound):
-                    return f"claim {name_of(claim)} to settle"
-        return ""
-
-    def _advise_on(self, node: str) -> str:
-        with suppress(Forbidden, NotFound):
-            if node and not ready(self._kube.get(NODE.path(node))):
-                taint = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
-                return f" ({node} is not ready; once it is powered off, run `kubectl taint node {node} {taint}`)"
-        return ""

@@ -8,25 +8,29 @@ from dataclasses import dataclass
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.pairing import Pairing
+from hamgr.adoption.resources import find_application
 from hamgr.adoption.surviving_disk import read_primary
 from hamgr.adoption.workload import AdoptionError
 from hamgr.api.status import CLIENTS, ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.executor.sets import ALONE, CANNOT_INITIALIZE, is_in_step
-from hamgr.kube.claim_marks import Marks, read_marks
+from hamgr.executor.sets import ALONE, CANNOT_INITIALIZE, SEED, is_in_step, is_kept_out
+from hamgr.kube.claim_marks import MEMBER, Marks, is_copied, read_marks
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import (
     ANNOTATION_GIVEN_BACK,
+    LABEL_INSTANCE,
     LABEL_RESOURCE,
     POD,
     PVC,
     Kind,
     Obj,
     annotations_of,
+    labels_of,
     name_of,
     namespace_of,
 )
+from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import SELECTED_NODE
 from hamgr.kube.workloads import is_adopted
 
@@ -48,14 +52,15 @@ def find_pairing(handover: Handover, leader: Leader | None, file: ClusterFile | 
                 return pairing if is_marked else None
             if leader is None:
                 return None if read_marks(claim).copy or _ran_alone(handover) else pairing
-            return pairing if leader.read_set_record(pairing.server) else None
+            is_forgotten = not (leader.is_in_history(pairing.server) or read_marks(claim).copy or _ran_alone(handover))
+            return pairing if is_forgotten or leader.read_set_record(pairing.server) else None
     return None
 
 
 def _ran_alone(handover: Handover) -> bool:
     """Return whether hamgr runs the workload's pod, or did until an offline release that was interrupted."""
     is_released = any(ANNOTATION_GIVEN_BACK in annotations_of(claim) for claim in handover.read_claims())
-    return is_released or bool(handover.list_hamgr_pods())
+    return is_released or any(LABEL_INSTANCE not in labels_of(pod) for pod in handover.list_hamgr_pods())
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +84,27 @@ class Pair:
 
     def read_primary(self) -> int | None:
         return read_primary(self.leader.read_set_record(self.pairing.server))
+
+    def is_copy(self, file: ClusterFile) -> bool:
+        """Return whether these objects were restored from a pair in another namespace."""
+        workload = self.handover.workload
+        if self.pairing.is_taken(file, workload):
+            return True
+        return find_application(file, workload) is None and any(map(is_copied, self.read_claims()))
+
+    def list_instances(self) -> list[Obj]:
+        pods = (pod for pod in self.list_pods() if LABEL_INSTANCE in labels_of(pod) and not has_ended(pod))
+        return list({name_of(pod): pod for pod in pods}.values())
+
+    def has_lost_record(self) -> bool:
+        """Return whether the set has run, and the store does not know its last primary."""
+        if self.read_primary() is not None:
+            return False
+        marks = self.read_marks().values()
+        if any(each.copy == MEMBER and each.primary_claim for each in marks):
+            return True
+        has_run = any(each.copy == MEMBER for each in marks) or Pairing.read(self.handover.workload) is None
+        return (has_run or bool(self.list_instances())) and not self.leader.is_in_history(self.pairing.server)
 
     def find_unbound(self) -> str:
         """Raises AdoptionError once the provisioner has given up, which it shows by removing the selected node."""
@@ -120,14 +146,23 @@ class Pair:
         for finding in found:
             if finding.code == "untended" or CANNOT_INITIALIZE in finding.text:
                 raise AdoptionError(finding.text)
+        own = (each for each in status.findings if self.pairing.has_part(each.resource))
+        if held := next((each.text for each in own if each.code == "promotion-waits"), ""):
+            return f"a promotion ({held})"
         causes = (f" ({each.text})" for each in found if each.code == "waits")
         return f"hamgr to start {first}{next(causes, '')}"
 
     def find_uncopied(self) -> str:
+        """Raises AdoptionError if the replica waits for an operator."""
         status = self.leader.read_status()
         attributes = {node.name: node.attributes for node in status.nodes}
         for leaf in self.list_servers(status):
             there = attributes.get(next(iter(leaf.nodes), ""), {})
+            if leaf.role != "Promoted" and is_kept_out(leaf.id, there) and not there.get(f"{SEED}{leaf.id}"):
+                raise AdoptionError(
+                    f"the primary serves, but {leaf.id} is {leaf.note}. To replace its data with a copy, run "
+                    f"`hamgr reseed {leaf.id}`"
+                )
             if leaf.role != "Promoted" and not is_in_step(leaf.id, there):
                 waits = (each.text for each in status.findings if each.resource == leaf.id)
                 return f"the replica {leaf.id}: {leaf.note or next(waits, 'it is starting')}"

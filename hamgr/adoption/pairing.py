@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from itertools import chain, count
 
@@ -31,13 +31,13 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.server_container import find_server_container
-from hamgr.kube.volumes import claims_of_set, with_own_claim
+from hamgr.kube.volumes import claims_of_set
 from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
 
 ANNOTATION_PAIR = "hamgr.io/pair"
 ANNOTATION_COPY, MEMBER = claim_marks.ANNOTATION_COPY, claim_marks.MEMBER  # for programs written for 0.4.0
-LABEL_MADE_FOR = "hamgr.io/made-for"
+LABEL_MADE_FOR = claim_marks.LABEL_MADE_FOR
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits
 _NEVER_PRUNE = {  # a reverted commit must not delete what may be the only current disk
@@ -70,10 +70,10 @@ class Pairing:
     survivor: int | None = None
 
     @classmethod
-    def plan(cls, workload: Workload, mode: str, file: ClusterFile) -> Pairing:
-        """Raises AdoptionError."""
+    def plan(cls, workload: Workload, mode: str, file: ClusterFile, reserved: Iterable[str] = ()) -> Pairing:
+        """reserved: the ids of sets that the file lacks. Raises AdoptionError."""
         taken, name = (
-            [part.id for top in file.to_cib().resources for part in tree(top)],
+            [*reserved, *(part.id for top in file.to_cib().resources for part in tree(top))],
             make_resource_id(workload.name),
         )
         stems = chain([name], (f"{name}-{number}" for number in count(2)))
@@ -167,14 +167,7 @@ class Pairing:
 
     def make_disk_patch(self, workload: Workload, number: int) -> Obj:
         """Return the strategic patch after which the workload's own pod can serve from an instance's disk."""
-        names = [each["name"] for each in workload.pod_spec["containers"]]
-        known = name if (name := self.kept.get("container", "")) in names else ""
-        server = find_server_container(workload.template_with_claims["spec"], known)
-        assert server is not None
-        spec: Obj = {"containers": [{"name": server["name"], "args": hide_saved_directory(server)}]}
-        if number:
-            spec["volumes"] = with_own_claim(workload.pod_spec, self.claims[number])["volumes"]
-        return {"spec": {"template": {"spec": spec}}}
+        return make_single_patch(workload, self.claims[number], self.kept.get("container", ""))
 
     def make_secret(self, password: str, namespace: str = "") -> Obj:
         """password: empty for a step, which chooses one when it creates the Secret."""
@@ -207,17 +200,35 @@ class Pairing:
     def list_ids(self, file: ClusterFile, workload: Workload) -> set[str]:
         """Return the ids of the set and of its Services in a cluster file. Raises AdoptionError."""
         ids = {part.id for top in file.to_cib().resources if self.has_part(top.id) for part in tree(top)}
-        if self.clone in ids and not ((server := find_application(file, workload)) and base_of(server.id) in ids):
-            raise AdoptionError(f"the set {self.clone} does not run {workload}: unreplicate or rename that set first")
+        if self.is_taken(file, workload):
+            raise AdoptionError(
+                f"{workload} in namespace {workload.namespace} is not the set {self.clone} of the cluster file. To "
+                f"start it as a single server, run `hamgr unreplicate {workload.arguments}`"
+            )
         return ids
 
-    def add_set(self, text: str, file: ClusterFile, workload: Workload, services: Sequence[str]) -> str:
-        """Return the cluster file with the set."""
+    def is_taken(self, file: ClusterFile, workload: Workload) -> bool:
+        """Return whether the set of that name runs another workload, such as the original of this copy."""
+        server = find_application(file, workload)
+        is_listed = any(top.id == self.clone for top in file.to_cib().resources)
+        return is_listed and not (server and self.has_part(server.id))
+
+    def add_set(
+        self,
+        text: str,
+        file: ClusterFile,
+        workload: Workload,
+        services: Sequence[str],
+        marked: Mapping[str, str] | None = None,
+    ) -> str:
+        """Return the cluster file with the set. marked: the parameters that its server had last, if they are known."""
         where = {} if workload.namespace == file.namespace else {"namespace": workload.namespace}
         params = {"template_from": str(workload), "claim": self.claim, "replica_secret": self.object_name}
         found = guess_settings(workload) | dict(self.login) | dict(self.kept)
         settings = {"promote_after": "replication-proof", "sync_relay_log": False}
         settings |= {key: _to_yaml(key, value) for key, value in found.items() if _USUAL.get(key) != value}
+        if marked:
+            settings = {key: _to_yaml(key, value) for key, value in marked.items()}
         members = [
             {"id": f"{self.stem}-data", "agent": "volume", "params": {"claim": self.claim} | where},
             {"id": self.server, "agent": "mariadb-replicated", "params": params | settings | where},
@@ -233,6 +244,21 @@ class Pairing:
             text = append_entry(text, "constraints", {"colocation": colocation})
             text = append_entry(text, "constraints", {"order": order})
         return text
+
+
+def make_single_patch(workload: Workload, claim: str, container: str | None) -> Obj:
+    """Return the strategic patch that puts the workload on a set's claim. container: None if it is no MariaDB."""
+    spec, moved, pod = workload.template_with_claims["spec"], workload.with_claim(claim), {}
+    if container is not None:
+        server = find_server_container(spec, container) or find_server_container(spec)
+        assert server is not None
+        pod["containers"] = [{"name": server["name"], "args": hide_saved_directory(server)}]
+    if moved.pod_spec != workload.pod_spec:
+        pod["volumes"] = moved.pod_spec["volumes"]
+    ordinals = (
+        {"ordinals": moved.spec["ordinals"]} if moved.spec.get("ordinals") != workload.spec.get("ordinals") else {}
+    )
+    return {"spec": {"template": {"spec": pod}, **ordinals}}
 
 
 def hide_saved_directory(container: Obj) -> list[str]:
@@ -264,7 +290,11 @@ def guess_settings(workload: Workload) -> dict[str, str]:
 def _to_yaml(key: str, value: str) -> str | int:
     if key == "sql_port" and value.isdigit():
         return int(value)
-    return value == "true" if key in ("events", "trust_function_creators") and value in ("true", "false") else value
+    return (
+        value == "true"
+        if key in ("events", "trust_function_creators", "sync_relay_log") and value in ("true", "false")
+        else value
+    )
 
 
 def explain_copy(claim: Obj) -> str:

@@ -17,7 +17,6 @@ from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LABEL_ROLE, LABEL_SERVES, PVC, SERVICE, Obj, annotations_of, labels_of, name_of
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
-from hamgr.kube.volumes import with_own_claim
 from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import compose_yaml, load_yaml
 from hamgr.protection.workloads import LABEL_PROTECT
@@ -58,7 +57,10 @@ def _list_patches(kube: Kube, rendered: Workload, services: Sequence[Obj]) -> It
             raise
         live = rendered
     if len(rendered.claims) == 1 and (kept := _find_kept_claim(rendered.claims[0], live, marks)):
-        yield _patch_pod(rendered, volumes=with_own_claim(rendered.pod_spec, kept).get("volumes"))
+        moved = rendered.with_claim(kept)
+        yield _patch_pod(rendered, volumes=moved.pod_spec.get("volumes"))
+        if "ordinals" in moved.spec:
+            yield rendered.make_own_patch({"spec": {"ordinals": moved.spec["ordinals"]}})
     if hiding := [each["name"] for each in live.pod_spec["containers"] if HIDE_SAVED in (each.get("args") or ())]:
         containers = rendered.pod_spec["containers"]
         changed = [

@@ -1,8 +1,9 @@
-"""Turns a single MariaDB into a pair across two zones."""
+"""Turns a single MariaDB into a pair across two zones, or takes back a pair that the cluster file lacks."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -21,7 +22,8 @@ from hamgr.api.codes import look_up
 from hamgr.api.requests import Diagnosis, Unprotect
 from hamgr.api.status import Finding, some_of
 from hamgr.cib.instances import number_of
-from hamgr.kube.claim_marks import mark_member
+from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, mark_member, read_marks
+from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import (
     BUDGET,
     POD,
@@ -61,11 +63,19 @@ class Replication:
         self._is_new = recorded is None
         self.pairing = pairing = recorded or self._plan_pairing()
         self.pair = Pair(leader, handover, pairing)
+        if not self._is_new and self.pair.is_copy(self.before.file):
+            raise self._refuse(
+                "it is a copy of a pair in another namespace. Start it as a single server first, with "
+                f"`hamgr unreplicate {workload.arguments}`"
+            )
         self.is_written = not self._is_new and pairing.clone in pairing.list_ids(self.before.file, workload)
         marks = self.pair.read_marks()
         if find_decision(pairing, workload.claims, marks) is not None:
             raise self._refuse(self._explain_stale_claim())
-        self._has_begun = not self._is_new and (self.is_written or any(each.copy for each in marks.values()))
+        self._marks, self._is_unrecorded = marks, not self._is_new and self.pair.has_lost_record()
+        has_run = self._is_unrecorded or (not self._is_new and self.pair.read_primary() is not None)
+        self.is_return = has_run and not self.is_written
+        self._has_begun = not self._is_new and (self.is_written or has_run or any(its.copy for its in marks.values()))
         self._has_old_record = self._is_new and leader.read_set_record(pairing.server) is not None
         self._services, self._unmarks = self._find_services(), handover.make_mark_patches(given_back=False)
         ids = set() if self.is_written else {each.id for each in find_resources(self.before.file, workload)}
@@ -92,12 +102,22 @@ class Replication:
             raise self._refuse("; ".join(obstacles))
         self._handover.require_current_data()
         is_protected = labels_of(workload.obj).get(LABEL_PROTECT) == "true"
-        return Pairing.plan(workload, ADOPTED if is_adopted else PROTECTED if is_protected else PLAIN, file)
+        return Pairing.plan(
+            workload, ADOPTED if is_adopted else PROTECTED if is_protected else PLAIN, file, self._list_marked_sets()
+        )
+
+    def _list_marked_sets(self) -> set[str]:
+        """A pair that the cluster file lacks needs its ids to come back."""
+        with suppress(Forbidden):
+            marks = map(read_marks, self._kube.list(PVC.collection(""), label_selector=LABEL_SET).items)
+            return {each.set for each in marks if each.copy == MEMBER}
+        return set()
 
     def _add_set(self) -> ClusterText:
         plain = [each for each in self._services if not is_headless(each)]
         names = list(map(name_of, plain or self._services))
-        text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names)
+        marked = next((each.params for each in self._marks.values() if each.params), None)
+        text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names, marked)
         return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
 
     def _explain_stale_claim(self) -> str:
@@ -170,15 +190,30 @@ class Replication:
         """Refuse what would fail, whoever carries out the steps."""
         if self.is_written:
             return
+        if self.is_return:
+            self._check_return()
         self.pair.require_no_fence()
         require_no_maintenance(self._leader)
         if len(set(self._leader.read_versions().values())) > 1:
             raise self._refuse("finish the upgrade of hamgr first")
 
+    def _check_return(self) -> None:
+        if not self.before.is_applied and self._leader.has_resource_records():  # a new file would stop them
+            raise self._refuse("hamgr has records of resources but no cluster file: run `hamgr config restore`")
+        lost = {each.primary_claim for each in self._marks.values()} & set(self.pairing.claims) - self._marks.keys()
+        for name in self._marks if lost else ():
+            raise self._refuse(
+                f"the last primary's claim {min(lost)} does not exist. To go on without its later writes, run "
+                f"`hamgr use-disk {name} --accept-loss -n {self._workload.namespace}`"
+            )
+
     def check_server(self) -> list[str]:
         """Have the leader query the running server, and keep its settings for the pair. Return the warnings."""
         if self.is_written:
             return []
+        if self.is_return:
+            is_known = self.pairing.kept or any(each.params for each in self._marks.values())
+            return [] if is_known else self.guess_server("the pair has no record of its settings")
         diagnosis = self._leader.diagnose(self.after.text)
         self._refuse_obstacles(diagnosis, is_prepared=False)
         kept = next((each.params for each in diagnosis.servers if self.pairing.has_part(each.instance)), None)
@@ -245,6 +280,12 @@ class Replication:
             Phase("Step 2 of 5: stopping the single database", list(self._stop_single()), undo),
             Phase("Step 3 of 5: adding the pair to the cluster file", [write], undo),
         ]
+        if self.is_return:
+            return [
+                Phase("Step 1 of 3: adding the pair to the cluster file", [*self._prepare_return(), write]),
+                Phase("Step 2 of 3: waiting for the primary", start),
+                Phase("Step 3 of 3: waiting for the replica. The primary serves", [copy]),
+            ]
         return [
             *([] if self.is_written else conversion),
             Phase("Step 4 of 5: starting the primary", start, undo),
@@ -264,6 +305,19 @@ class Replication:
         yield wait_until(self._handover, f"claim {self.pairing.claims[1]} is Bound", self.pair.find_unbound)
         command = f"hamgr replicate {workload} -n {workload.namespace} --dry-run"
         yield Do("Check that the pair could start. Do not go on if this fails:", self._check_start, (command,))
+
+    def _prepare_return(self) -> Iterator[Step]:
+        """Without a record or a marked primary, the leader would take the set for a new one."""
+        workload, pairing = self._workload, self.pairing
+        yield Change(pairing.record_on(workload))
+        yield from self._objects
+        yield wait_until(self._handover, f"claim {pairing.claims[1]} is Bound", self.pair.find_unbound)
+        if self._is_unrecorded and not any(each.primary_claim for each in self._marks.values()):
+            unknown = mark_member(pairing.server, UNKNOWN_PRIMARY)
+            yield from (Change(pairing.patch_claim(workload.namespace, number, unknown)) for number in (0, 1))
+        yield from stop_own_pod(self._handover)
+        yield from map(Change, self._unmarks)
+        yield from (Change(workload.lend_service(each, parked_too=False)) for each in self._services)
 
     def _stop_single(self) -> Iterator[Step]:
         """A disk that is still attached stays so: the primary starts on its node, as after a restart of its pod."""

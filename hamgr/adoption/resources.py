@@ -98,7 +98,7 @@ def list_claims_in_file(file: ClusterFile, workload: Workload) -> list[str]:
 def find_resources(file: ClusterFile, workload: Workload, *, split_groups: bool = False) -> list[Resource]:
     """Return the workload's pod, disks and Services, with their groups. Raises AdoptionError.
 
-    split_groups: of a group with other members, return the workload's own instead of refusing.
+    split_groups: of a group with other members, return the workload's own instead of refusing; likewise its set.
     """
     if (application := find_application(file, workload)) is None:
         return []
@@ -113,6 +113,9 @@ def find_resources(file: ClusterFile, workload: Workload, *, split_groups: bool 
     for top in file.to_cib().resources:
         parts = [part for part in tree(top) if isinstance(part, Primitive)]
         if not any(map(belongs, parts)):
+            continue
+        if isinstance(top, Clone) and split_groups:
+            found += tree(top)
             continue
         if isinstance(top, Clone):
             raise AdoptionError(

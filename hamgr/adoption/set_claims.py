@@ -6,10 +6,12 @@ from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.pair import find_pairing
 from hamgr.adoption.pairing import Pairing
+from hamgr.adoption.recovering import is_mariadb, recover_disk
 from hamgr.adoption.steps import Change, Step
 from hamgr.adoption.surviving_disk import find_last_primary, is_primarys_claim, read_primary
 from hamgr.adoption.workload import AdoptionError, Patch
 from hamgr.cib.instances import base_of
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.claim_marks import MEMBER, Marks, choose_disk, read_marks
@@ -29,12 +31,24 @@ def plan_unmarking(handover: Handover, leader: Leader | None, file: ClusterFile 
     handover.require_current_data(except_for=members)
     steps: list[Step] = []
     for name, its in members.items():
+        if its.namespace not in ("", workload.namespace) or _runs_elsewhere(file, its.set, workload.namespace):
+            raise AdoptionError(
+                f"cannot release {workload}: claim {name} is a copy from a set in another namespace. To start a single "
+                f"server, run `hamgr use-disk {its.primary_claim or name} -n {workload.namespace}`"
+            )
         if file is not None and its.set in (base_of(each.id) for each in primitives(file.to_cib())):
             raise AdoptionError(f"cannot release {workload}: the set {its.set} uses claim {name}. Remove it first")
         _require_last_primary(handover, leader, name, its)
         claims = kube.list(PVC.collection(workload.namespace)).items
         steps += [Change(Patch(PVC, each, workload.namespace, body)) for each, body in choose_disk(claims, name)]
+        if is_mariadb(workload, its):
+            steps.append(recover_disk(handover, its.params.get("container", "")))
     return steps
+
+
+def _runs_elsewhere(file: ClusterFile | None, set_id: str, namespace: str) -> bool:
+    servers = (each for each in (primitives(file.to_cib()) if file else ()) if base_of(each.id) == set_id)
+    return any(holdings_of(each).namespace != namespace for each in servers)
 
 
 def explain_pair(handover: Handover, leader: Leader | None, file: ClusterFile | None) -> str:

@@ -40,7 +40,7 @@ def require_survivor(pairing: Pairing, workload: Workload, keep: int, primary: i
         other = f", or go on with --keep {primary}" if pairing.can_keep(primary) else ""
     raise AdoptionError(
         f"the pair is stopped, but its last primary {known}, so claim {pairing.claims[keep]} may lack writes. "
-        f"Run `hamgr replicate {workload}` to start the pair again{other}"
+        f"Run `hamgr replicate {workload.arguments}` to start the pair again{other}"
     )
 
 

@@ -14,6 +14,8 @@ from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.pair import Pair, find_pairing
 from hamgr.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PROTECTED
+from hamgr.adoption.recovering import recover_disk
+from hamgr.adoption.resources import find_application
 from hamgr.adoption.shared_steps import (
     await_stop,
     delete_revisions,
@@ -25,19 +27,46 @@ from hamgr.adoption.shared_steps import (
 )
 from hamgr.adoption.steps import Change, Delete, Do, Phase, Step, run_phases, wait_until
 from hamgr.adoption.surviving_disk import find_decision, find_last_primary, read_primary, require_survivor
+from hamgr.adoption.using_disk import DiskChoice
 from hamgr.adoption.workload import AdoptionError
 from hamgr.api.requests import Switchover
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.executor.replicas import ReplicaStatus
 from hamgr.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.claim_marks import clear_marks, mark_stale
-from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
+from hamgr.kube.objects import BUDGET, SECRET, Obj, is_terminating, labels_of
+from hamgr.kube.pods import is_ready
 from hamgr.kube.services import is_headless
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import is_adopted
 from hamgr.protection.workloads import PROTECTED as PROTECT_LABELS
 
 _SWITCHOVER_S = 30.0
+
+
+def choose_unrecorded_disk(leader: Leader, handover: Handover, keep: int | None) -> DiskChoice | None:
+    """Return the claim to start from if the store knows nothing of this pair, which is a copy or has outlived it.
+
+    keep: None for the marked primary's. Raises AdoptionError if such a pair still runs.
+    """
+    file, workload = leader.read_file().file, handover.workload
+    if (pairing := find_pairing(handover, leader, file)) is None:
+        return None
+    pair = Pair(leader, handover, pairing)
+    marks, is_copy = pair.read_marks(), pair.is_copy(file)
+    if not is_copy and (pairing.list_ids(file, workload) or not pair.has_lost_record()):
+        return None
+    if not is_copy and not all(map(is_terminating, pair.list_instances())):
+        raise AdoptionError(
+            f"cannot unreplicate {workload}: its pair runs, but the cluster file lacks it. Take it back with "
+            f"`hamgr replicate {workload.arguments}`, and then run `hamgr unreplicate {workload.arguments}`"
+        )
+    decision = find_decision(pairing, workload.claims, marks)
+    if (number := keep if decision is None else decision) is not None:
+        claim = pairing.claims[number]
+    else:
+        claim = next((name for name, its in marks.items() if its.primary_claim == name), min(marks, default=""))
+    return DiskChoice(handover.kube, workload.namespace, claim or pairing.claims[0], is_copy=is_copy)
 
 
 class Unreplication:
@@ -72,8 +101,11 @@ class Unreplication:
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
         self._disk = pairing.make_disk_patch(workload, self.keep) if self._has_served else {}
         self._single = replace(handover, workload=workload.with_claim(self.kept))
-        self.damaged_tables = ""
-        self._adoption = None
+        self.damaged_tables, self._is_clean = "", False
+        self._adoption, self._is_adopted_again = (
+            None,
+            not self._ids and bool(find_application(self.before.file, workload)),
+        )
         if pairing.mode == ADOPTED:
             services = [each for each in workload.find_services(kube) if not is_headless(each)]
             self._adoption = Adoption(leader, self._single, self.after, services, login=pairing.login)
@@ -134,9 +166,18 @@ class Unreplication:
         """The steps after the stop are computed again, because an instance may have been promoted until then."""
         stopped, phases = self, self._list_stop_phases()
         if phases:
+            was_up, fences = self._is_kept_instance_up(), self._list_lost_nodes()
             run_phases(phases[:1], self._handover, self._leader)
             stopped = Unreplication(self._leader, self._handover.reread(), self.keep)
+            stopped._is_clean = was_up and self._list_lost_nodes() <= fences
         run_phases(stopped.list_phases()[1 if stopped._must_confirm else 0 :], self._handover, self._leader)
+
+    def _is_kept_instance_up(self) -> bool:
+        pods = self._pair.list_instances() if self._ids else []
+        return any(is_ready(pod) and self.kept in claims_of(pod) for pod in pods)
+
+    def _list_lost_nodes(self) -> set[str]:
+        return {node.name for node in self._leader.read_status().nodes if not node.online} if self._ids else set()
 
     @property
     def _needs_switchover(self) -> bool:
@@ -179,6 +220,8 @@ class Unreplication:
             marks = mark_stale(pairing.server, self.kept) if self._has_served else clear_marks()
             yield Change(pairing.patch_claim(workload.namespace, 1 - self.keep, marks))
         yield Change(pairing.patch_claim(workload.namespace, self.keep, clear_marks()))
+        if self._has_served and not self._is_adopted_again:
+            yield recover_disk(self._single, pairing.kept.get("container", ""), is_clean=self._is_clean)
         yield from (Delete(kind, obj) for kind, obj in self._made)
 
     def _start_plain(self) -> Iterator[Step]:

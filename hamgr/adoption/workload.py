@@ -164,6 +164,11 @@ class Workload:
         """Return the workload as it will be with this claim in place of its own."""
         if claim in self.claims:
             return self
+        made, _, ordinal = claim.rpartition("-")
+        if ordinal.isdigit() and any(
+            each.rpartition("-")[0] == made for each in claims_of_set(self.name, self.spec).values()
+        ):
+            return replace(self, obj=_combine(self.obj, {"spec": {"ordinals": {"start": int(ordinal)}}}))
         pod = with_own_claim(self.pod_spec, claim)
         return replace(self, obj=_combine(self.obj, {"spec": {"template": {"spec": pod}}}))
 

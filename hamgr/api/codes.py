@@ -137,6 +137,7 @@ _NO_OBSTACLES = {
     # The data or the clients are at risk, with or without a failover.
     **_declare(CRITICAL, YES, "replica-exposed two-servers unsupported-server writes-wait"),
     **_declare(CRITICAL, YES, "set-overridden stray-writes"),
+    "set-missing": Code(CRITICAL, YES),  # it names no resource, and those of the cluster file still fail over
     **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe writes-unsafe"),
     # hamgr stops or fences these pods by itself.
     **_declare(CRITICAL, YES, "late-pod misnamed-instance stray-instance unknown-instance unwatched-instance"),
@@ -152,7 +153,7 @@ _NOTICES = """
     heartbeats-blocked ignores-sigterm kubelet-port-closed labels-unseen last-resort-node load-balancer-mode
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
-    no-power-fence set-unguarded template-changed unprotected webhooks-unseen workload-managed
+    no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition store-not-restorable
 """
 

@@ -56,6 +56,6 @@ def fetch_lost_copy(where: Target, store: Store) -> Revision:
         return copy
     text = (
         f"Secret {namespace}/{SECRET_NAME} has no cluster file of {cluster}. Apply your own copy, or run `adopt` "
-        "for each workload that was adopted; neither restarts a pod that hamgr has started"
+        "for each workload that was adopted and `replicate` for each pair; none restarts a pod that hamgr has started"
     )
     raise CommandError(text, Exit.NO_OBJECT)

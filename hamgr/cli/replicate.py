@@ -30,6 +30,7 @@ from hamgr.cli.render.zones import explain_zone_losses
 from hamgr.cli.store_leader import as_leader
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import STATEFUL_SET, name_of
+from hamgr.kube.workloads import is_adopted
 from hamgr.store.store import Store
 
 _COST = """\
@@ -44,6 +45,11 @@ What a pair costs:
   * The server gets the database hamgr, for a write probe, and an account for the replica.
 Expected downtime: one restart. The replica is copied while the primary serves."""
 
+_RETURN = """\
+hamgr takes this pair back. A primary that serves is not restarted. If none does, both disks are compared before one
+is promoted.
+"""
+
 
 def _describe(replication: replicating.Replication, workload: Workload) -> str:
     if replication.is_written:
@@ -52,6 +58,8 @@ def _describe(replication: replicating.Replication, workload: Workload) -> str:
     made = [f"{step.kind.name} {name_of(step.obj)}" for step in list_steps(phases) if isinstance(step, Create)]
     created = f"To create: {', '.join(made)}{zone}\n\n" if made else ""
     changes = difference(replication.before.text, replication.after.text, "cluster file", "with the pair")
+    if replication.is_return:
+        return f"{changes}\n\n{created}{_RETURN}"
     return f"{changes}\n\n{created}{preview_patches(phases)}\n\n{_explain_cost(workload)}"
 
 
@@ -67,7 +75,7 @@ def _summarize(replication: replicating.Replication, status: StatusDoc, workload
         yield from (f"{leaf.id} is the {role}, on {node}{zones.get(node, '')}." for node in leaf.nodes)
     yield from explain_zone_losses(status, [replication.pairing.server])
     yield from (f"Warning: {each.text}" for each in status.findings if replication.pairing.has_part(each.resource))
-    yield f"To undo: hamgr unreplicate {workload}"
+    yield f"To undo: hamgr unreplicate {workload.arguments}"
 
 
 def _check(replication: replicating.Replication, *, only_prints: bool) -> None:
@@ -101,11 +109,15 @@ def replicate(
     dry_run: bool,
     timeout: float,
 ) -> int:
-    """Turn a single MariaDB into a primary and a replica in two zones. It restarts once; run it again to resume."""
+    """Turn a single MariaDB into a primary and a replica in two zones. It restarts once; run it again to resume.
+
+    It also takes back a pair that the cluster file lacks.
+    """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         found, tool = handover.workload, find_manager(handover.workload.obj)
-        only_prints = dry_run or bool(tool and not (helm and tool == "Helm"))
         replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway))
+        changes_workload = not (replication.is_return and is_adopted(found.obj))
+        only_prints = dry_run or bool(tool and changes_workload and not (helm and tool == "Helm"))
         _check(replication, only_prints=only_prints)
         rehearse_phases(replication.list_phases(), handover, leader, only_prints=only_prints)
         if only_prints:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import click
+from click.core import ParameterSource
 
 from hamgr.adoption import unreplicating
 from hamgr.adoption.handover import Handover
@@ -23,6 +24,7 @@ from hamgr.cli.handover import (
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.store_leader import as_leader
+from hamgr.cli.use_disk import start_on_disk
 from hamgr.doctor.lenders import find_manager
 from hamgr.store.store import Store
 
@@ -65,8 +67,15 @@ def _summarize(planned: unreplicating.Unreplication, workload: Workload) -> Iter
 def unreplicate(
     ctx: click.Context, /, *, workload: str, keep: int, namespace: str, yes: bool, dry_run: bool, timeout: float
 ) -> int:
-    """Turn a pair back into the single database that it was. It restarts once; run it again to resume."""
+    """Turn a pair back into the single database that it was. It restarts once; run it again to resume.
+
+    A copy in another namespace, or a stopped pair that hamgr has no record of, keeps the disk that has every write.
+    """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
+        is_named = ctx.get_parameter_source("keep") is not ParameterSource.DEFAULT
+        if choice := unreplicating.choose_unrecorded_disk(leader, handover, keep if is_named else None):
+            start_on_disk(handover, choice, accept_loss=False, yes=yes, dry_run=dry_run, may_choose=not is_named)
+            return Exit.OK
         found, tool = handover.workload, find_manager(handover.workload.obj)
         only_prints = dry_run or tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
         planned = unreplicating.Unreplication(leader, handover, keep)

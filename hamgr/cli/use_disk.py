@@ -1,43 +1,113 @@
-"""`hamgr use-disk`: lets a single server start on one disk of a former set. It needs only Kubernetes."""
+"""`hamgr use-disk`: starts a single server on one disk of a former set. It needs only Kubernetes."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import click
 
+from hamgr.adoption.disk_loss import explain_stale
+from hamgr.adoption.handover import Handover
+from hamgr.adoption.pairing import ADOPTED, HIDE_SAVED
+from hamgr.adoption.steps import rehearse_phases, run_phases
+from hamgr.adoption.using_disk import DiskChoice, DiskUse, LossRefusedError, refuse_loss
+from hamgr.adoption.workload import AdoptionError
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import target
 from hamgr.cli.exits import CommandError
+from hamgr.cli.handover import report
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import confirm
-from hamgr.kube.claim_marks import STALE, choose_disk, read_marks
+from hamgr.cli.param_types import Span
+from hamgr.cli.printed_steps import render_steps
+from hamgr.doctor.lenders import find_manager
 from hamgr.kube.connection import find_namespace
+from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, Obj, labels_of, name_of
-from hamgr.kube.pods import has_ended, node_of
-from hamgr.kube.volumes import written_claims
+from hamgr.kube.objects import PVC, STATEFUL_SET
 
 
-def _find_loss(claim: Obj) -> str:
-    """Return why the claim may lack acknowledged writes, or an empty string."""
-    marks = read_marks(claim)
-    if marks.copy == STALE:
-        return f"it is stale: the database went on with {marks.primary_claim or 'another claim'}"
-    if marks.primary_claim != name_of(claim):
-        return f"the last primary's claim is {marks.primary_claim or 'not known'}"
-    return "a promotion in the last seconds of the set may not be marked"
+def _describe(choice: DiskChoice) -> Iterator[str]:
+    if why := explain_stale(choice.marks):
+        yield f"Claim {choice.claim} may lack acknowledged writes, because {why}."
+    elif choice.marks.copy:
+        yield f"By the marks, the last primary's claim is {choice.marks.primary_claim or 'not known'}."
+    for other in choice.others:
+        yield f"Claim {other} will be stale, and keeps its data until you delete it."
 
 
-def _require_stopped(kube: Kube, namespace: str, kept: str, others: list[str]) -> None:
-    for pod in kube.list(POD.collection(namespace)).items:
-        is_instance = LABEL_CLUSTER in labels_of(pod)
-        used = [claim for claim in written_claims(pod) if claim in others or (is_instance and claim == kept)]
-        if used and node_of(pod) and not has_ended(pod):
-            remedy = "Stop it first; if its node is dead, switch that off and delete the pod with --force"
-            if is_instance:
-                remedy = (
-                    f"While hamgr runs the set, use its command `switchover` with --accept-loss. Otherwise: {remedy}"
-                )
-            raise CommandError(f"cannot use claim {kept}: pod {name_of(pod)} may still write to {used[0]}. {remedy}")
+def _summarize(use: DiskUse, handover: Handover) -> Iterator[str]:
+    workload, choice, has_moved = handover.workload, use.choice, use.choice.claim not in handover.workload.claims
+    mode = "protected by hamgr" if use.is_protected else "without failover by hamgr"
+    yield f"{workload} is a single database on claim {choice.claim}, {mode}."
+    if has_moved:
+        field = "spec.ordinals.start" if workload.kind is STATEFUL_SET else "the claim's name"
+        yield (
+            f"Warning: change {field} in your manifest too. Do not delete claim {workload.claims[0]} before that, or "
+            "the old manifest would create it again and start an empty database."
+        )
+    if use.pairing is not None and use.pairing.mode == ADOPTED and not choice.is_copy:
+        yield f"To have hamgr run it again: `hamgr adopt {workload.arguments}`"
+    stale = " ".join(sorted({*choice.others, *choice.given_up}))
+    if use.pairing is not None and (workload.kind is not STATEFUL_SET or choice.claim.endswith("-0")):
+        delete = f"`kubectl delete pvc {stale} -n {workload.namespace}`, then " if stale else ""
+        yield f"To make it a pair again: {delete}`hamgr replicate {workload.arguments}`"
+
+
+def start_on_disk(
+    handover: Handover, choice: DiskChoice, *, accept_loss: bool, yes: bool, dry_run: bool, may_choose: bool = False
+) -> None:
+    """may_choose: take whichever disk of the set has every write, in place of the chosen one."""
+    workload, use = handover.workload, DiskUse(handover, choice, accepts_loss=accept_loss)
+    if use.is_done:
+        click.echo(f"Claim {choice.claim} is not marked, and {workload} serves from it already.")
+        return
+    tool = find_manager(workload.obj)
+    is_managed = tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
+    disk = "the disk that has every write. Its other claims become stale" if may_choose else f"claim {choice.claim}"
+    click.echo("\n".join([] if may_choose else _describe(choice)))
+    use.check()
+    click.echo(f"{workload} will run as a single server with the argument {HIDE_SAVED}, on {disk}.")
+    if dry_run:
+        return
+    if not accept_loss and (why := explain_stale(choice.marks)):
+        raise refuse_loss(choice, why)
+    rehearse_phases(use.list_phases()[: 1 if is_managed else None], handover, None, only_prints=False)
+    confirm(f"Start {workload} as a single server?", yes)
+    use.stop_copied_pods()
+    if may_choose and choice.rivals:
+        choice = DiskChoice(handover.kube, choice.namespace, use.choose_claim(), is_copy=choice.is_copy)
+        use = DiskUse(handover, choice, accepts_loss=False)
+    else:
+        use.require_no_loss()
+    use.check()
+    recovery, start = use.list_phases()
+    run_phases([recovery], handover, None)
+    if is_managed:
+        click.echo(render_steps([start]), nl=False)
+        raise AdoptionError(
+            f"the disk is ready, but {tool} manages {workload} and would undo a change: commit the above"
+        )
+    run_phases([start], handover, None)
+    report("\n".join(_summarize(use, handover)))
+
+
+def _mark_only(kube: Kube, choice: DiskChoice, *, accept_loss: bool, yes: bool, dry_run: bool) -> None:
+    """Without a workload there is no image to recover the disk with. A stale claim's manifest would be refused."""
+    again = f"with `replicas: 0`, then run `hamgr use-disk {choice.claim} -n {choice.namespace}`"
+    if not choice.marks.copy:
+        click.echo(f"Claim {choice.claim} is not marked, and no workload uses it. Apply its manifest {again}.")
+        return
+    click.echo("\n".join(_describe(choice)))
+    choice.require_stopped(None)
+    if dry_run:
+        return
+    if not accept_loss:
+        raise refuse_loss(choice, explain_stale(choice.marks) or "no workload is left to read the disks with")
+    confirm(f"Use claim {choice.claim}?", yes)
+    for name, patch in choice.patches:
+        kube.patch_merge(PVC.path(name, choice.namespace), patch)
+    click.echo(f"Claim {choice.claim} is chosen, but not recovered yet. Apply its manifest {again}.")
 
 
 @click.command()
@@ -45,36 +115,41 @@ def _require_stopped(kube: Kube, namespace: str, kept: str, others: list[str]) -
 @click.option("--accept-loss", is_flag=True, help="Give up the writes that only the other disks have.")
 @click.option("-n", "--namespace", default="", help="The claim's namespace.  [default: that of the kubeconfig]")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask.")
-@click.option("--dry-run", is_flag=True, help="Say what would be lost, and change nothing.")
+@click.option("--dry-run", is_flag=True, help="Say what the marks know, and change nothing.")
+@click.option("--recover-only", is_flag=True, help="Recover an unmarked claim, and start no server.")
+@click.option("--timeout", type=Span(), default="10min", show_default=True, help="Time limit for each step.")
 @click.pass_context
-def use_disk(ctx: click.Context, /, *, claim: str, accept_loss: bool, namespace: str, yes: bool, dry_run: bool) -> int:
-    """After a disaster, let a single server start on a stale disk or on a disk of a stopped set.
+def use_disk(
+    ctx: click.Context,
+    /,
+    *,
+    claim: str,
+    accept_loss: bool,
+    namespace: str,
+    yes: bool,
+    dry_run: bool,
+    recover_only: bool = False,
+    timeout: float = 600.0,
+) -> int:
+    """Start a single server on one disk of a stopped set, or on a snapshot of one.
 
-    The set's other claims become stale. No data is changed.
+    It compares the set's disks, and recovers the chosen one from its logs. The other claims become stale. Run it again
+    to resume.
     """
-    name = claim.removeprefix("pvc/")
     with open_as_user(target(ctx)) as kube:
-        namespace = namespace or find_namespace(kube.config)
-        claims = {name_of(each): each for each in kube.list(PVC.collection(namespace)).items}
-        if name not in claims:
-            raise CommandError(
-                f"claim {name} does not exist in namespace {namespace}: add -n NAMESPACE", Exit.NO_OBJECT
-            )
-        if not read_marks(claims[name]).copy:
-            click.echo(f"Claim {name} is not marked: a single server may use it already.")
-            return Exit.OK
-        patches = choose_disk(claims.values(), name)
-        others = [other for other, _ in patches if other != name]
-        click.echo(f"Claim {name} may lack acknowledged writes, because {_find_loss(claims[name])}.")
-        for other in others:
-            click.echo(f"Claim {other} will be stale, and keeps its data until you delete it.")
-        _require_stopped(kube, namespace, name, others)
-        if dry_run:
-            return Exit.OK
-        if not accept_loss:
-            raise CommandError(f"nothing was changed. To use claim {name} anyway, add --accept-loss", Exit.USAGE)
-        confirm(f"Use claim {name}?", yes)
-        for each, patch in patches:
-            kube.patch_merge(PVC.path(each, namespace), patch)
-    click.echo(f"A single server may use claim {name}. Remove its set from the cluster file, then apply the manifest.")
+        try:
+            choice = DiskChoice(kube, namespace or find_namespace(kube.config), claim.removeprefix("pvc/"))
+        except NotFound as error:
+            raise CommandError(error.message, Exit.NO_OBJECT) from None
+        try:
+            if (workload := choice.find_workload()) is None:
+                _mark_only(kube, choice, accept_loss=accept_loss, yes=yes, dry_run=dry_run)
+            elif recover_only:
+                use = DiskUse(Handover(kube, workload, report, timeout), choice, accepts_loss=accept_loss)
+                use.recover_unmarked(dry_run=dry_run)
+            else:
+                handover = Handover(kube, workload, report, timeout)
+                start_on_disk(handover, choice, accept_loss=accept_loss, yes=yes, dry_run=dry_run)
+        except AdoptionError as error:
+            raise CommandError(str(error), Exit.USAGE if isinstance(error, LossRefusedError) else Exit.ERROR) from None
     return Exit.OK

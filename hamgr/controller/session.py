@@ -407,7 +407,7 @@ class LeaderSession:
             self._advance_protection,
             *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._pull_images,
-            self._sets.advance,
+            lambda: self._sets.advance(has_file=self._has_file),
             self._tend_chores,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=self._checkup.advance() or news),

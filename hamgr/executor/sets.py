@@ -276,7 +276,13 @@ def without_attributes(state: NodeState, instance: str) -> NodeState:
     return set_attributes(state, dict.fromkeys(attributes_of(instance)))
 
 
+RECORD_LOST = "what was on record of the set was lost"
+"""A record's reason for `alone` while its primary is a guess."""
+
+
 def read_primary(record: Mapping[str, Any] | None) -> int | None:
-    """Return the instance whose disk has every acknowledged write, by the set's record."""
-    number = (record or {}).get("master")
-    return number if isinstance(number, int) else None
+    """Return the instance whose disk has every acknowledged write, by the set's record. A guess does not count."""
+    record = record or {}
+    number = record.get("master")
+    is_guess = record.get("alone") == RECORD_LOST and str(number) not in (record.get("disks") or {})
+    return number if isinstance(number, int) and not is_guess else None

@@ -5,27 +5,34 @@ They outlast the set, the store and hamgr itself. The policies in config/admissi
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from hamgr.kube.admission import find_policy
 from hamgr.kube.errors import KubeError
-from hamgr.kube.objects import Obj, annotations_of, labels_of, name_of
+from hamgr.kube.objects import Obj, annotations_of, labels_of, name_of, namespace_of
+from hamgr.nesting import load_json
 
 LABEL_SET = "hamgr.io/set"
 """The id of the set's server resource; empty if that is unknown. The policies see only claims with this label."""
 ANNOTATION_COPY = "hamgr.io/copy"
 MEMBER, STALE = "member", "stale"  # its values: another disk may have later writes; another disk has them
 ANNOTATION_PRIMARY = "hamgr.io/primary-claim"
+UNKNOWN_PRIMARY = "(unknown)"  # its value for a set that has run, but whose release did not mark its primary
+ANNOTATION_NAMESPACE = "hamgr.io/set-namespace"
+ANNOTATION_PARAMS = "hamgr.io/set-params"
 ANNOTATION_WORKLOAD = "hamgr.io/set-workload"
 ANNOTATION_PODS = "hamgr.io/set-pods"
 ANNOTATION_PORTS = "hamgr.io/set-ports"
 ANNOTATION_SERVICES = "hamgr.io/set-services"
 ANNOTATION_STRAY = "hamgr.io/stray-writes"
 ANNOTATION_EXPOSED = "hamgr.io/exposed-by"
+LABEL_MADE_FOR = "hamgr.io/made-for"
+"""On the objects that `replicate` has created: the stem of the pair's ids."""
 POLICY_PREFIX = "hamgr-sets-"
 
-_OF_A_MEMBER = (ANNOTATION_PORTS, ANNOTATION_SERVICES, ANNOTATION_EXPOSED)
+_OF_A_MEMBER = (ANNOTATION_PORTS, ANNOTATION_SERVICES, ANNOTATION_EXPOSED, ANNOTATION_PARAMS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +43,7 @@ class Marks:
     lends its template. stray_writes: why the disk may differ from the primary's, whatever its GTIDs say. exposed_by:
     a Service that has sent clients to this replica, until its agent has disconnected them. pods: the labels that all
     instances have. ports: the SQL port's number and names. services: the role label in the selector of each Service.
+    namespace: where the set ran. params: those of its server in the cluster file.
     """
 
     set: str = ""
@@ -47,6 +55,8 @@ class Marks:
     pods: Mapping[str, str] = field(default_factory=dict)
     ports: tuple[str, ...] = ()
     services: Mapping[str, str] = field(default_factory=dict)
+    namespace: str = ""
+    params: Mapping[str, str] = field(default_factory=dict)
 
 
 def read_marks(claim: Obj) -> Marks:
@@ -55,7 +65,21 @@ def read_marks(claim: Obj) -> Marks:
     copy, primary, workload, stray, exposed = (found.get(key, "") for key in texts)
     pods, services = (_parse_pairs(found.get(key, "")) for key in (ANNOTATION_PODS, ANNOTATION_SERVICES))
     ports = tuple(filter(None, found.get(ANNOTATION_PORTS, "").split(",")))
-    return Marks(labels_of(claim).get(LABEL_SET, ""), copy, primary, workload, stray, exposed, pods, ports, services)
+    namespace, params = found.get(ANNOTATION_NAMESPACE, ""), _parse_params(found.get(ANNOTATION_PARAMS, ""))
+    set_id = labels_of(claim).get(LABEL_SET, "")
+    return Marks(set_id, copy, primary, workload, stray, exposed, pods, ports, services, namespace, params)
+
+
+def is_copied(claim: Obj) -> bool:
+    """Return whether the claim was restored from a set in another namespace."""
+    return annotations_of(claim).get(ANNOTATION_NAMESPACE, "") not in ("", namespace_of(claim))
+
+
+def list_marked_primaries(claims: Iterable[Obj], set_id: str, own_claim: str) -> list[str]:
+    """Return what the members of a set name as the last primary's claim. own_claim: it may know an earlier id."""
+    marks = {name_of(claim): read_marks(claim) for claim in claims}
+    ids = {set_id, marks.get(own_claim, Marks()).set or set_id}
+    return sorted({its.primary_claim for its in marks.values() if its.copy == MEMBER and its.set in ids} - {""})
 
 
 def write_marks(marks: Marks) -> Obj:
@@ -69,6 +93,8 @@ def write_marks(marks: Marks) -> Obj:
         ANNOTATION_PODS: _format_pairs(marks.pods),
         ANNOTATION_PORTS: ",".join(marks.ports),
         ANNOTATION_SERVICES: _format_pairs(marks.services),
+        ANNOTATION_NAMESPACE: marks.namespace,
+        ANNOTATION_PARAMS: json.dumps(dict(marks.params), sort_keys=True) if marks.params else "",
     }
     labels = {LABEL_SET: marks.set if marks.copy else None}
     return {"metadata": {"labels": labels, "annotations": {key: value or None for key, value in annotations.items()}}}
@@ -78,13 +104,21 @@ def _parse_pairs(text: str) -> dict[str, str]:
     return {key: value for key, _, value in (each.partition("=") for each in text.split(",")) if key}
 
 
+def _parse_params(text: str) -> dict[str, str]:
+    try:
+        return {str(key): str(value) for key, value in load_json(text).items()} if text else {}
+    except (ValueError, AttributeError):
+        return {}
+
+
 def _format_pairs(pairs: Mapping[str, str]) -> str:
     return ",".join(f"{key}={value}" for key, value in sorted(pairs.items()))
 
 
-def mark_member(set_id: str) -> Obj:
+def mark_member(set_id: str, primary_claim: str = "") -> Obj:
     """Return the merge patch for a claim that an instance of this set uses."""
-    return {"metadata": {"labels": {LABEL_SET: set_id}, "annotations": {ANNOTATION_COPY: MEMBER}}}
+    primary = {ANNOTATION_PRIMARY: primary_claim} if primary_claim else {}
+    return {"metadata": {"labels": {LABEL_SET: set_id}, "annotations": {ANNOTATION_COPY: MEMBER, **primary}}}
 
 
 def mark_stale(set_id: str, kept_claim: str) -> Obj:

@@ -78,6 +78,8 @@ class Group:
     seed(number): by which order its pod has had its data replaced; empty: by none. resource, node: of this
     instance, as commands take them. damage(number): of one that answers; raises what sessions raise.
     stray_writes(number): why its disk may differ from the master's, whatever its GTIDs say; empty: it does not.
+    find_marked(): the last primary by the marks on the claims; None if they know of no promotion.
+    is_marked(number): whether those marks name the claim of that running instance.
     """
 
     me: int
@@ -94,6 +96,8 @@ class Group:
     node: str = "NODE"
     damage: Callable[[int], Damage] = lambda _number: Damage()
     stray_writes: Callable[[int], str] = lambda _number: ""
+    find_marked: Callable[[], int | None] = lambda: None
+    is_marked: Callable[[int], bool] = lambda _number: False
 
     @property
     def loss_order(self) -> str:

@@ -11,12 +11,11 @@ import copy
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import dropwhile
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any
 
 from hamgr.kube.objects import Obj
-from hamgr.kube.server_container import find_server_container
+from hamgr.kube.server_container import find_server_container, list_server_options, locate_data
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.server_command import explain_dropped_arguments, list_words
@@ -40,8 +39,6 @@ CERTIFICATES = "/etc/hamgr-tls"
 """Where the servers find ca.crt, tls.crt and tls.key."""
 _TLS_VOLUME = "hamgr-tls"
 _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
-_USUAL_DATA = PurePosixPath("/var/lib/mysql")
-_BEFORE_OPTIONS = ("--", "mariadbd", "mysqld")
 _REPORT_USER, _REPORT_HOST = "--report-user=", "--report-host="
 _DONOR_RESOURCES = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
@@ -118,7 +115,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         **common,
         "name": PREPARE,
         "terminationMessagePolicy": "FallbackToLogsOnError",  # after a failed start its log goes with the pod
-        "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *_options(main)],
+        "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *list_server_options(main)],
         **{key: main[key] for key in ("envFrom", "resources") if key in main},
         "env": [
             *(main.get("env") or []),  # which the options may name
@@ -293,29 +290,13 @@ def _container(spec: Mapping[str, Any], name: str) -> Obj:
     return found
 
 
-def _options(container: Mapping[str, Any]) -> list[str]:
-    """What a container gives its server: all from the first long option on, after whatever wraps it (`tini --`)."""
-    words = list_words(container)
-    wrapper = max((at + 1 for at, word in enumerate(words) if word in _BEFORE_OPTIONS), default=0)
-    return list(dropwhile(lambda word: not word.startswith("--"), words[wrapper:]))
-
-
 def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, str]:
     """The server's data directory, and the claim that it is on. Raises TemplateError."""
     claims = {volume["name"]: volume.get("persistentVolumeClaim") for volume in spec.get("volumes") or []}
-    mounts = (mount for mount in container.get("volumeMounts") or [] if claims.get(mount["name"]))
-    disks = {PurePosixPath(mount["mountPath"]) for mount in mounts}
-    who = f"container {container['name']}"
-    if not disks:
-        raise TemplateError(f"{who} mounts no claim: a replicated server needs a disk of its own")
-    if named := re.findall(r"(?:^|\s)--datadir[=\s](\S+)", " ".join(_options(container))):
-        directory = PurePosixPath(named[-1])
-    elif len(disks) == 1 or _USUAL_DATA in disks:
-        directory = _USUAL_DATA if _USUAL_DATA in disks else next(iter(disks))
-    else:
-        raise TemplateError(f"{who} mounts several claims: specify its data directory with --datadir")
-    if "$(" in str(directory):
-        raise TemplateError(f"{who} has its data in {directory}: write that without variables")
+    try:
+        directory = locate_data(spec, container)
+    except ValueError as error:
+        raise TemplateError(str(error)) from None
     if claim := claims.get(volume_at(container, directory)):
         return str(directory), str(claim["claimName"])
-    raise TemplateError(f"{who} has its data in {directory}, which is not on a claim")
+    raise TemplateError(f"container {container['name']} has its data in {directory}, which is not on a claim")

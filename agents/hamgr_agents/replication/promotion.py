@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.old_primary import name_failover
 from hamgr.executor.sets import CANNOT_INITIALIZE, ENDED_SESSIONS
+from hamgr.executor.succession import has_succeeded
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
@@ -152,9 +153,9 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             if begins and not accepted_by and (why := why_unfit(session)):
                 raise Refused(f"{CANNOT_INITIALIZE}: {why}")
             if record.master is None and not accepted_by:
-                _refuse_as_former_replica(group, look(session))
+                _refuse_as_former_member(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
-                _hear_all(group, master, look(session))
+                record = _hear_all(group, record, master, look(session))
             if master == group.me and not accepted_by:
                 _compare(group, record, look(session))
                 if record.anew and (unapplied := _apply_all(group, session, until)):  # on a snapshot of a replica
@@ -171,12 +172,15 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             return _succeed(group, session, record, until, accepted_by, patient=patient)
 
 
-def _refuse_as_former_replica(group: Group, own: Seen) -> None:
-    """With nothing on record: raises Refused where this instance has followed another one of the set, which may have
-    more. That goes on record, since no other instance is started while the set seems to have no data.
+def _refuse_as_former_member(group: Group, own: Seen) -> None:
+    """With nothing on record: raises Refused where the claims' marks know of a primary, or this instance has followed
+    another one of the set. That goes on record, since no other instance is started while the set seems to have no data.
 
     The account may be that of another name of the cluster, which is one of the ways to have nothing on record."""
     others = group.names.keys() - {group.me}
+    if others and (marked := group.find_marked()) is not None:
+        group.update(lambda now: now.presumed(marked, group.names) if now.master is None else now)
+        raise Refused(f"{group.names[group.me]} is not promoted before the disks are compared, since {LOST}")
     account = "" if own.replication is None else own.replication.account
     if not others or not (account == group.terms.account or account.startswith(ACCOUNTS)):
         return
@@ -186,19 +190,26 @@ def _refuse_as_former_replica(group: Group, own: Seen) -> None:
     raise Refused(f"{told}: waiting for {group.name(record.master)}")
 
 
-def _hear_all(group: Group, guessed: int, own: Seen) -> None:
+def _hear_all(group: Group, record: SetRecord, guessed: int, own: Seen) -> SetRecord:
     """While the master is a guess, any instance may be the real one: raises Refused unless each answers, and none of
-    the others has more."""
+    the others has more. A former primary's unacknowledged transactions do not count if the marks and the disks agree
+    that this one replaced it. Returns the record, in which such an instance is no longer armed."""
     found = each_at_once(group.look_at, [number for number in group.others() if number not in group.lost])
     absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
     if absent:
         told = f"{group.names[group.me]} is not promoted: waiting for {absent[0]}, since {LOST}"
         raise Refused(f"{told}. {IF_LOST}: {group.loss_order}")
     has = highest((own.written, own.has()))
+    is_marked = guessed == group.me and own.replication is None and group.is_marked(group.me)
+    settled = record
     for number, seen in found.items():
-        if number != guessed and isinstance(seen, Seen) and _has_more(seen, own, has):
+        if number == guessed or not isinstance(seen, Seen) or not _has_more(seen, own, has):
+            continue
+        if not (is_marked and seen.read_only and has_succeeded(own.state.last, seen.state.last)):
             told = f"{group.name(number)} has transactions that it lacks"
             raise Refused(f"{group.names[group.me]} is not promoted: {told}, and {LOST}", number)
+        settled = settled.disarmed(number).with_disk(number, group.disk(number))
+    return record if settled == record else group.update(lambda now: settled if now == record else now)
 
 
 def _has_more(other: Seen, own: Seen, has: Position) -> bool:

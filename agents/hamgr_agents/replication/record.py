@@ -16,10 +16,11 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
+from hamgr.executor.sets import RECORD_LOST
 from hamgr_agents.replication.gtid import Position, Writers, is_mark, position, writers
 from hamgr_agents.replication.settings import server_id
 
-LOST = "what was on record of the set was lost"
+LOST = RECORD_LOST
 """Why a master that was guessed counts as alone."""
 
 DISK_ONLY = "the set has `failover: disk`"
@@ -144,7 +145,11 @@ class SetRecord:
         out like one."""
         wrote = {server: sequence for (_, server), sequence in state.last.items()}
         master = max(sorted(others), key=lambda number: wrote.get(server_id(number), 0))
-        told = dict.fromkeys({replica, *others} - {master}, master)
+        return self.presumed(master, {replica, *others})
+
+    def presumed(self, master: int, numbers: Iterable[int]) -> SetRecord:
+        """Return a record in place of a lost one. Nobody is promoted on it until all instances have been compared."""
+        told = dict.fromkeys(set(numbers) - {master}, master)
         return SetRecord(master, self.term + 1, frozenset(told), LOST, told=told)
 
     def promoted(

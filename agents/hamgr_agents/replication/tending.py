@@ -122,7 +122,7 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
     foreign = ""
     for _ in range(_STEPS):
         record = group.record()
-        if record.master != group.me:
+        if record.master != group.me or record.is_guess:
             if not _is_led_from_here(group, record):
                 return State("another instance was promoted since")
             _note_master(group, record)
@@ -234,7 +234,7 @@ def _holds_up_a_copy(group: Group, seen: Seen) -> bool:
 def _is_led_from_here(group: Group, record: SetRecord) -> bool:
     """Whether this instance, which takes writes, is the master though the record names another one, or nobody: etcd was
     lost, or restored from a backup. One that was replaced, and does not know so yet, is followed by nobody new."""
-    if record.master is None:
+    if record.master is None or record.is_guess:
         return True
     try:
         follows = group.look_at(record.master).replication

@@ -9,14 +9,25 @@ from math import inf
 
 from hamgr.executor.agent import PREVIEW, ActionContext
 from hamgr.executor.sets import STOPPED
-from hamgr.kube.claim_marks import Marks, read_marks
+from hamgr.kube.claim_marks import Marks, list_marked_primaries, read_marks
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_INSTANCE, LABEL_RESOURCE, POD, PVC, Obj, is_terminating, uid_of
+from hamgr.kube.objects import (
+    LABEL_CLUSTER,
+    LABEL_INSTANCE,
+    LABEL_RESOURCE,
+    POD,
+    PVC,
+    Obj,
+    is_terminating,
+    namespace_of,
+    uid_of,
+)
 from hamgr.kube.pods import address_of, has_ended
 from hamgr.kube.volumes import UnusableVolume, claims_of
 from hamgr_agents.audit import format_tables, list_fragile_tables
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind
+from hamgr_agents.pod_template import TemplateError
 from hamgr_agents.reachability import find_witness
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
@@ -123,7 +134,34 @@ class SetAccess(MariaDbAgent):
             node=ctx.node,
             damage=lambda number: self._find_damage(ctx, number, secret),
             stray_writes=lambda number: self._read_marks(ctx, number)[1].stray_writes,
+            find_marked=lambda: self._find_marked_primary(ctx),
+            is_marked=lambda number: self._is_marked_primary(ctx, number),
         )
+
+    def _find_marked_primary(self, ctx: ActionContext) -> int | None:
+        """Return the last primary by the claims' marks, or None if they know of no promotion. Raises KubeError.
+
+        It is only the first guess, so a claim whose name does not end in its instance's number does no harm.
+        """
+        me, own = ctx.number or 0, self._name_own_claim(ctx)
+        others = sorted({peer.number for peer in ctx.peers} - {me})
+        if not (own and others):
+            return None
+        claims = access(ctx).kube.list(PVC.collection(ctx.text("namespace"))).items
+        if not (marked := list_marked_primaries(claims, ctx.resource, own)):
+            return None
+        return me if marked[0] == own else next((n for n in others if marked[0].endswith(f"-{n}")), others[0])
+
+    def _is_marked_primary(self, ctx: ActionContext, number: int) -> bool:
+        claim, marks = self._read_marks(ctx, number)
+        return bool(claim) and marks.primary_claim == claim
+
+    def _name_own_claim(self, ctx: ActionContext) -> str:
+        """Return an empty string for an unusable template, which the start reports. Raises KubeError."""
+        try:
+            return data_claim(self._template(ctx)["spec"], ctx.text("container"))
+        except (TemplateError, NotFound):
+            return ""
 
     def _read_marks(self, ctx: ActionContext, number: int) -> tuple[str, Marks]:
         """Return the claim of a running instance that the leader has marked, and its marks."""
@@ -183,10 +221,11 @@ class SetAccess(MariaDbAgent):
         return ""
 
     def _running(self, ctx: ActionContext, number: int) -> Iterator[Obj]:
-        """An instance's pods that can be asked."""
+        """An instance's pods that can be asked. Those of a restored namespace have the same labels."""
         labels = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: ctx.resource, LABEL_INSTANCE: str(number)}
         for pod in access(ctx).cache.list(POD, labels=labels):
-            if address_of(pod) and not has_ended(pod) and not is_terminating(pod):
+            is_ours = namespace_of(pod) == ctx.text("namespace")
+            if is_ours and address_of(pod) and not has_ended(pod) and not is_terminating(pod):
                 yield pod
 
     def login(self, ctx: ActionContext, pod: Obj) -> Login:

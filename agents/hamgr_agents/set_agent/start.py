@@ -17,7 +17,7 @@ from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, h
 from hamgr.kube.volumes import UnusableVolume, before_scaling, claims_of, volume_of
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
-from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere
+from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateNotThere
 from hamgr_agents.replication.gtid import new_mark
 from hamgr_agents.replication.instance_pod import (
     EMPTY,
@@ -26,7 +26,6 @@ from hamgr_agents.replication.instance_pod import (
     Account,
     Instance,
     Server,
-    data_claim,
     with_instance,
 )
 from hamgr_agents.replication.record import SetRecord, from_json
@@ -81,6 +80,10 @@ class InstanceStart(SetAccess):
         if is_void or (before.anew and before.master not in numbers):
             anew = before.begun_anew(numbers, new_mark()).to_json()
             record = from_json(ctx.record.update(lambda now: anew if from_json(now) == before else now))
+        is_serving = any(peer.role == PROMOTED for peer in ctx.peers)  # its monitor puts that on record
+        if record.master is None and not is_serving and (marked := self._find_marked_primary(ctx)) is not None:
+            guess = record.presumed(marked, numbers).to_json()
+            record = from_json(ctx.record.update(lambda now: guess if from_json(now).master is None else now))
         if ctx.number != (record.master or 0) and (record.master is None or record.anew):
             first = ctx.instance.replace(f":{ctx.number}", f":{record.master or 0}")
             return waiting(f"{first} is promoted first, because it has the set's initial data")
@@ -96,9 +99,9 @@ class InstanceStart(SetAccess):
     def _own_disk(self, ctx: ActionContext) -> str:
         """Which disk its claim has now; empty: not known. Raises KubeError."""
         try:
-            claim = data_claim(self._template(ctx)["spec"], ctx.text("container"))
-            return volume_behind(ctx, ctx.text("namespace"), claim).unique_name
-        except (TemplateError, NotFound, UnusableVolume):  # what is wrong with that, the start itself tells
+            claim = self._name_own_claim(ctx)
+            return claim and volume_behind(ctx, ctx.text("namespace"), claim).unique_name
+        except (NotFound, UnusableVolume):  # what is wrong with that, the start itself tells
             return ""
 
     def _replaced(self, ctx: ActionContext, record: SetRecord) -> str:
@@ -285,6 +288,8 @@ def _has_stray_writes(ctx: ActionContext, template: Obj) -> bool:
 
 def _choose_donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
     """Who may give a copy: replicas that have everything before the master, which has enough to do."""
+    if record.is_guess and record.master == ctx.number:  # a copy of an outdated disk would pass for the primary's
+        return []
     others = [peer for peer in ctx.peers if peer.number != ctx.number and peer.pod_ip and not peer.lost]
     able = [peer for peer in others if peer.number == record.master or peer.score >= FIT or peer.score == RELUCTANT]
     return sorted(able, key=lambda peer: peer.number == record.master)

@@ -56,7 +56,10 @@ spec:
     - expression: "variables.copy != 'member' || !variables.isWorse"
       reason: Forbidden
       messageExpression: >-
-        'claim ' + variables.claim + ' belongs to a replicated set, and a single server on it could miss or lose writes.
+        variables.marks[?'hamgr.io/set-namespace'].orValue(request.namespace) != request.namespace
+        ? 'claim ' + variables.claim + ' is a copy from a replicated set, and needs a recovery. To start a single server, run
+        `kubectl hamgr use-disk ' + variables.marks[?'hamgr.io/primary-claim'].orValue(variables.claim) + ' -n ' + request.namespace + '`'
+        : 'claim ' + variables.claim + ' belongs to a replicated set, and a single server on it could miss or lose writes.
         Keep replicas: 0 in the manifest. To go back to one server, run `kubectl hamgr unreplicate '
         + variables.marks[?'hamgr.io/set-workload'].orValue(variables.workload) + ' -n ' + request.namespace
         + '`, or `release` for a set that you wrote yourself'

@@ -1,4 +1,4 @@
-"""Honors a `hamgr release` that was made without a leader, which has marked the workload's claims.
+"""Honors a `hamgr release` or `use-disk` that was made without a leader, which has marked the workload's claims.
 
 Its resources leave the cluster file and the records without a stop: their disks now belong to the workload's own pod.
 The marks stay until etcd has both changes, so the next leader can repeat any step.
@@ -18,6 +18,7 @@ from hamgr.adoption.resources import find_resources
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import Finding, some_of
 from hamgr.cib import history
+from hamgr.cib.instances import base_of
 from hamgr.cluster.pod_specs import Source
 from hamgr.cluster.state import TEMPLATES
 from hamgr.clusterfile.entries import remove_entries
@@ -72,7 +73,7 @@ class GivenBack:
             except (AdoptionError, ConfigError) as error:
                 log.warning("release_not_honored", workload=reference, error=str(error))
                 continue
-            if ids & self._parts.cluster.configured.primitives.keys():
+            if ids & set(map(base_of, self._parts.cluster.configured.primitives)):
                 raise Deposed(f"{workload} was released without the leader: everything is read again")
             self._forget(ids)
             self._dropped.append(workload)
@@ -83,9 +84,9 @@ class GivenBack:
         self._leadership.fenced_txn(deletes=[TEMPLATES + name for name in ids])  # or a later adoption would start them
         states = self._parts.cluster_state
         for node in states.memberships:
-            for name in ids:
+            for name in {*ids, *(each.id for each in states.state(node).resources if base_of(each.id) in ids)}:
                 states.set_state(history.forget_resource(history.clear_failures(states.state(node), name), name))
-        states.set_homes(frozenset(home for home in states.homes if home[1] not in ids))
+        states.set_homes(frozenset(home for home in states.homes if base_of(home[1]) not in ids))
 
     def save(self, kube: Kube | None, submit: Submit) -> None:
         """Store the shorter file, where the leader may, and then remove the marks. Raises StoreError."""

@@ -17,6 +17,7 @@ from hamgr.cluster.membership import UP, MembershipState
 from hamgr.kube.objects import (
     ANNOTATION_PARKED,
     LABEL_CLUSTER,
+    LABEL_INSTANCE,
     annotations_of,
     home_of,
     instance_of,
@@ -100,6 +101,9 @@ class Known:
 _KUBERNETES_DID_S = 2.0  # what follows a parked pod's start by itself: a fence that has just ended, say
 _PROBED_SOON_S = 10.0
 _RESTORE = "If the store has lost its data, run `hamgr config restore`, or adopt its workload again"
+_RESTORE_SET = (
+    "For a pair, the status names the command. For another set whose store was lost, run `hamgr config restore`"
+)
 
 
 def audit(pods: Iterable[Mapping[str, Any]], known: Known) -> tuple[Finding, ...]:
@@ -122,16 +126,17 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
             patience_s=patience_s,
         )
 
+    restore = _RESTORE_SET if LABEL_INSTANCE in labels else _RESTORE
     is_idle = is_terminating(pod) or (ANNOTATION_PARKED in annotations_of(pod) and not has_run(pod))
     if known.namespaces and namespace_of(pod) not in known.namespaces:
         yield found(
             *(Kind.BORROWED, Rule.NONE),
             f"has the label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod. "
-            f"{_RESTORE}",
+            f"{restore}",
         )
     elif home_of(pod) not in known.recorded and namespace_of(pod) not in known.homes.get(resource, ()):
         if not is_idle:
-            text = f"runs on {node} and cannot fail over, because hamgr has no record of {resource}. {_RESTORE}"
+            text = f"runs on {node} and cannot fail over, because hamgr has no record of {resource}. {restore}"
             yield found(Kind.UNRECORDED, Rule.NONE, text)
     elif known.memberships.get(node) is MembershipState.FENCED and uid_of(pod) not in known.dealt_with:
         if node not in known.being_fenced:

@@ -12,7 +12,7 @@ from hamgr.cluster.state import SETS
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.kube.cache import Cache
-from hamgr.kube.claim_marks import MEMBER, read_marks
+from hamgr.kube.claim_marks import MEMBER, is_copied, read_marks
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PVC, Obj, name_of, namespace_of
@@ -31,7 +31,7 @@ def forget_set(
 
     def is_member(claim: Obj) -> bool:
         marks = read_marks(claim)
-        return (marks.set, marks.copy) == (name, MEMBER)
+        return (marks.set, marks.copy) == (name, MEMBER) and not is_copied(claim)
 
     def delete_record() -> api.Done:
         for claim in filter(is_member, cache.list(PVC)):

@@ -19,6 +19,7 @@ from hamgr.controller.set_guard.foreign_servers import (
     stop_server,
 )
 from hamgr.controller.set_guard.marking import ReplicatedSet, compute_marks, has_begun
+from hamgr.controller.set_guard.missing_pairs import explain_missing_pair
 from hamgr.controller.set_guard.self_test import find_missing_guards
 from hamgr.executor.sets import read_primary
 from hamgr.kube.cache import Cache
@@ -35,13 +36,17 @@ from hamgr.kube.claim_marks import (
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    ANNOTATION_GIVEN_BACK,
     LABEL_CLUSTER,
+    LABEL_INSTANCE,
     LABEL_RESOURCE,
     POD,
     PVC,
     SERVICE,
     Kind,
     Obj,
+    annotations_of,
+    is_terminating,
     labels_of,
     name_of,
     namespace_of,
@@ -57,6 +62,7 @@ REPORTED_S = 300.0
 _PAUSED = "hamgr changes nothing in maintenance mode or for an unmanaged set"
 _CHECK_S = 60.0
 _POLICY_LAG_S = 5.0  # until every API server knows of new marks
+_MISSING_S = 5.0  # `replicate` and `unreplicate` change the marks and the cluster file one after the other
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +99,7 @@ class SetGuard(Chore):
         self._noted_pods: set[str] = set()  # their stray writes are marked
         self._due_at: dict[tuple[str, ...], float] = {}
         self._unguarded: dict[tuple[str, str], list[Finding]] = {}  # by namespace and set
+        self._missing: dict[tuple[str, str], tuple[Finding, float]] = {}  # by namespace and set; since when
         self._unsubscribe: Callable[[], None] = lambda: None
 
     def begin(self) -> None:
@@ -123,6 +130,7 @@ class SetGuard(Chore):
             (one.namespace, one.id): self._unguarded.get((one.namespace, one.id), []) for one in configuration.sets
         }
         self._namespaces = frozenset(namespace for namespace, _ in groups)
+        self._note_missing_pairs(groups, configuration)
         try:
             for (namespace, set_id), members in groups.items():
                 with suppress(Conflict, NotFound):  # the cache is behind
@@ -140,6 +148,15 @@ class SetGuard(Chore):
             if (owner := owners.get((namespace, name_of(claim)))) or (marks.copy and is_ours):
                 groups[namespace, owner or marks.set].append(claim)
         return groups
+
+    def _note_missing_pairs(self, groups: dict[tuple[str, str], list[Obj]], configuration: Configuration) -> None:
+        before, self._missing = self._missing, {}
+        for key in sorted(groups.keys() - {(one.namespace, one.id) for one in configuration.sets}):
+            names, ours = set(map(name_of, groups[key])), self._cache.list(POD, key[0], {LABEL_CLUSTER: self._cluster})
+            pods = [pod for pod in ours if LABEL_INSTANCE in labels_of(pod) and names.intersection(claims_of(pod))]
+            is_stopping = key in self._sets and any(map(is_terminating, pods))
+            if not is_stopping and (finding := explain_missing_pair(groups[key], pods, configuration.sets)):
+                self._missing[key] = finding, before[key][1] if key in before else self._clock()
 
     def _guard_set(self, namespace: str, set_id: str, claims: list[Obj], configuration: Configuration) -> None:
         one = self._sets.get((namespace, set_id))
@@ -185,8 +202,9 @@ class SetGuard(Chore):
             return marks
         primary = read_primary(self._read_record(one.id))
         may_add, services = is_listed and has_begun(one, pods, primary), self._cache.list(SERVICE, one.namespace)
+        given_back = {name_of(claim) for claim in claims if ANNOTATION_GIVEN_BACK in annotations_of(claim)}
         for name, old in marks.items():
-            if old.copy == MEMBER or (may_add and not old.copy):
+            if old.copy == MEMBER or (may_add and not old.copy and name not in given_back):
                 new = compute_marks(one, old, self._cluster, primary, pods, services)
                 marks[name] = replace(new, exposed_by="") if new.primary_claim == name else new
         return marks
@@ -285,6 +303,9 @@ class SetGuard(Chore):
         self._reports = {key: report for key, report in self._reports.items() if report[1] > self._clock()}
         findings = (*(finding for finding, _ in self._reports.values()), *_list_stray_writes(claims))
         notices = tuple(notice for found in self._unguarded.values() for notice in found)
+        missing = [finding for finding, since in self._missing.values() if self._clock() - since >= _MISSING_S]
+        findings += tuple(each for each in missing if each.code == "set-missing")
+        notices += tuple(each for each in missing if each.code != "set-missing")
         if (findings, notices) != (self.findings, self.notices):
             self.findings, self.notices = findings, notices
             self._on_news()

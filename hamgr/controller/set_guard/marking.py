@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Primitive
@@ -18,6 +18,7 @@ from hamgr.kube.replica_exposure import ROLE_LABELS, list_port_names
 from hamgr.kube.services import selects
 
 _SQL_PORT = "3306"
+_PLACE = ("claim", "namespace", "template_from")  # the objects themselves tell these
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +26,7 @@ class ReplicatedSet:
     """A set as the cluster file has it.
 
     claims: the data claim of each instance. workload: KIND/NAME, or empty. lender: that object, or empty.
-    services: the role label that each of its Services must select.
+    services: the role label that each of its Services must select. params: the settings of its server.
     """
 
     id: str
@@ -35,6 +36,7 @@ class ReplicatedSet:
     lender: Obj
     port: str
     services: Mapping[str, str]
+    params: Mapping[str, str] = field(default_factory=dict)
 
 
 def list_sets(cib: Cib, agents: Agents, workloads: Mapping[Source, Obj]) -> Iterator[ReplicatedSet]:
@@ -52,9 +54,8 @@ def list_sets(cib: Cib, agents: Agents, workloads: Mapping[Source, Obj]) -> Iter
         }
         lender = workloads.get((held.namespace, held.workload), {})
         port = params.get("sql_port") or params.get("port") or _SQL_PORT
-        yield ReplicatedSet(
-            name, held.namespace, _find_claims(members, workloads), held.workload, lender, port, services
-        )
+        claims, settings = _find_claims(members, workloads), {k: v for k, v in params.items() if k not in _PLACE}
+        yield ReplicatedSet(name, held.namespace, claims, held.workload, lender, port, services, settings)
 
 
 def _find_claims(members: Mapping[int, Primitive], workloads: Mapping[Source, Obj]) -> dict[int, str]:
@@ -97,6 +98,8 @@ def compute_marks(
         pods=labels,
         ports=(one.port, *sorted(names)) if samples else old.ports,
         services=selected,
+        namespace=one.namespace,
+        params=one.params,
     )
 
 

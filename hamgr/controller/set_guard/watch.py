@@ -38,10 +38,11 @@ class SetWatch:
         has_news, self._has_news = self._has_news, False
         return has_news
 
-    def advance(self) -> None:
-        if self._guard is None or self._cluster.configuration is None:
+    def advance(self, *, has_file: bool = True) -> None:
+        """has_file: whether the store has a cluster file, usable or not."""
+        if self._guard is None or (self._cluster.configuration is None and has_file):
             return
-        if not any(self._cluster.configured.unique.values()):
+        if self._cluster.configuration is None or not any(self._cluster.configured.unique.values()):
             self._guard.configuration, self._inputs = Configuration(), ()
             return
         cib, workloads = self._cluster.cib(), self._workloads.known()

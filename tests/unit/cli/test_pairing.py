@@ -60,7 +60,7 @@ def test_workloads_of_one_name_in_two_namespaces_get_separate_sets():
     second = Pairing.plan(blog, PLAIN, file)
     file = check_file(Change(both := second.add_set(text, file, blog, ["db"]), ""))
     assert remove_entries(both, second.list_ids(file, blog)) == text
-    with pytest.raises(AdoptionError, match="does not run"):
+    with pytest.raises(AdoptionError, match=r"is not the set db-set.*unreplicate deployment/db -n blog"):
         first.list_ids(file, blog)
 
 

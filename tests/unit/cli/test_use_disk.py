@@ -1,3 +1,5 @@
+"""`use-disk` without a workload, where it can only change the marks."""
+
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -20,8 +22,9 @@ WRITER = {
 
 def run(monkeypatch, arguments, pods=()):
     claims, patches = [{"metadata": {"name": "a", **STALE}}, {"metadata": {"name": "b"}}], []
+    listed = {"pods": pods, "persistentvolumeclaims": claims}
     kube = SimpleNamespace(
-        list=lambda path: SimpleNamespace(items=pods if path.endswith("pods") else claims),
+        list=lambda path: SimpleNamespace(items=listed.get(path.rpartition("/")[2], [])),
         patch_merge=lambda path, body: patches.append((path.rpartition("/")[2], body)),
     )
     monkeypatch.setattr(use_disk, "target", lambda _: None)

@@ -9,6 +9,7 @@ from hamgr_sandbox.examples import EXAMPLES
 from hamgr.cli.cluster_file import read_valid
 from hamgr.controller.set_guard.guard import REPORTED_S, Configuration, SetGuard
 from hamgr.controller.set_guard.marking import ReplicatedSet, list_sets
+from hamgr.executor.sets import RECORD_LOST
 from hamgr.kube.claim_marks import LABEL_SET, Marks, choose_disk, read_marks
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, SERVICE, STATEFUL_SET, labels_of, name_of
@@ -138,6 +139,7 @@ def test_the_sets_of_a_cluster_file_name_their_claims_and_services():
 def test_every_claim_of_a_set_names_the_primary_even_after_the_set_is_removed(world):
     services = {"db": "hamgr.io/role"}
     expected = Marks("db", "member", "b", "deployment/db", pods=APP | OURS, ports=("3306", "sql"), services=services)
+    expected = replace(expected, namespace="shop")
     assert world.marks("a") == world.marks("b") == expected
     world.record = {"master": 0}
     world.remove_set()
@@ -267,3 +269,29 @@ def test_the_status_names_missing_policies(world):
     assert world.run(10) == {}
     world.has_policy = False
     assert "config/admission-sets.yaml" in world.run(100)["set-unguarded"]
+
+
+def test_a_guessed_primary_does_not_overwrite_the_mark(world):
+    world.record = {"master": 0, "alone": RECORD_LOST, "disks": {}}
+    world.run()
+    assert world.marks("a").primary_claim == "b"
+    world.record["disks"] = {"0": "disk"}
+    world.run()
+    assert world.marks("a").primary_claim == "a"
+
+
+@pytest.mark.parametrize(
+    ("origin", "code", "command"), [("shop", "set-missing", "replicate"), ("live", "set-copied", "unreplicate")]
+)
+def test_a_pair_that_the_cluster_file_lacks_is_reported_with_a_command_for_its_own_namespace(
+    world, origin, code, command
+):
+    world.guard = SetGuard(world, world.guard._cache, "main", lambda _: {}, lambda: world.now, lambda: None)
+    world.guard.configuration = Configuration()
+    assert world.run() == world.run(10) == {}, "a set that was written by hand may be removed on purpose"
+    for claim in "ab":
+        marks = {"labels": {"hamgr.io/made-for": "db"}, "annotations": {"hamgr.io/set-namespace": origin}}
+        world.change(PVC.path(claim, "shop"), {"metadata": marks})
+    assert world.run() == {}
+    assert f"`hamgr {command} deployment/db -n shop`" in world.run(10)[code]
+    assert bool(world.guard.findings) == (origin == "shop")
