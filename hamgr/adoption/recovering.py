@@ -7,6 +7,7 @@ plain server reads neither: it refuses to start on a crashed disk, and silently 
 from __future__ import annotations
 
 from hamgr.adoption.disk_pod import RECOVER, make_disk_pod, run_disk_pod
+from hamgr.adoption.freeing import DiskFreeing
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.resources import choose_agent
 from hamgr.adoption.steps import Do
@@ -39,6 +40,7 @@ def recover_disk(handover: Handover, container: str, *, accepts_loss: bool = Fal
         if handover.reread().workload.spec.get("replicas"):  # its server crashes in a loop
             workload.make_own_patch({"spec": {"replicas": 0}}).apply(handover.kube)
         handover.wait(handover.find_own_pod)
+        DiskFreeing(handover).detach()
         report = run_disk_pod(handover, make_disk_pod(workload, container, RECOVER, accepts_loss=accepts_loss))
         if not report.has_applied:
             handover.report(f"Warning: a part of the relay log on claim {claim} could not be applied, and is lost.")

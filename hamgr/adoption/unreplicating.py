@@ -27,14 +27,13 @@ from hamgr.adoption.shared_steps import (
 )
 from hamgr.adoption.steps import Change, Delete, Do, Phase, Step, run_phases, wait_until
 from hamgr.adoption.surviving_disk import find_decision, find_last_primary, read_primary, require_survivor
-from hamgr.adoption.using_disk import DiskChoice
 from hamgr.adoption.workload import AdoptionError
 from hamgr.api.requests import Switchover
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.executor.replicas import ReplicaStatus
 from hamgr.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.claim_marks import clear_marks, mark_stale
-from hamgr.kube.objects import BUDGET, SECRET, Obj, is_terminating, labels_of
+from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
 from hamgr.kube.pods import is_ready
 from hamgr.kube.services import is_headless
 from hamgr.kube.volumes import claims_of
@@ -42,31 +41,6 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.protection.workloads import PROTECTED as PROTECT_LABELS
 
 _SWITCHOVER_S = 30.0
-
-
-def choose_unrecorded_disk(leader: Leader, handover: Handover, keep: int | None) -> DiskChoice | None:
-    """Return the claim to start from if the store knows nothing of this pair, which is a copy or has outlived it.
-
-    keep: None for the marked primary's. Raises AdoptionError if such a pair still runs.
-    """
-    file, workload = leader.read_file().file, handover.workload
-    if (pairing := find_pairing(handover, leader, file)) is None:
-        return None
-    pair = Pair(leader, handover, pairing)
-    marks, is_copy = pair.read_marks(), pair.is_copy(file)
-    if not is_copy and (pairing.list_ids(file, workload) or not pair.has_lost_record()):
-        return None
-    if not is_copy and not all(map(is_terminating, pair.list_instances())):
-        raise AdoptionError(
-            f"cannot unreplicate {workload}: its pair runs, but the cluster file lacks it. Take it back with "
-            f"`hamgr replicate {workload.arguments}`, and then run `hamgr unreplicate {workload.arguments}`"
-        )
-    decision = find_decision(pairing, workload.claims, marks)
-    if (number := keep if decision is None else decision) is not None:
-        claim = pairing.claims[number]
-    else:
-        claim = next((name for name, its in marks.items() if its.primary_claim == name), min(marks, default=""))
-    return DiskChoice(handover.kube, workload.namespace, claim or pairing.claims[0], is_copy=is_copy)
 
 
 class Unreplication:

@@ -53,9 +53,12 @@ class DiskChoice:
     """One claim of a set, and its other claims. All methods raise AdoptionError and KubeError.
 
     is_copy: the caller knows that the set runs in another namespace, even if the marks do not say so.
+    is_primary: the caller has seen this claim's instance take the writes, and wants the set stopped.
     """
 
-    def __init__(self, kube: Kube, namespace: str, claim: str, *, is_copy: bool = False) -> None:
+    def __init__(
+        self, kube: Kube, namespace: str, claim: str, *, is_copy: bool = False, is_primary: bool = False
+    ) -> None:
         self._kube, self.namespace, self.claim = kube, namespace, claim
         self.claims = {name_of(each): each for each in kube.list(PVC.collection(namespace)).items}
         if claim not in self.claims:
@@ -71,6 +74,7 @@ class DiskChoice:
         self.given_up = [name for name, its in marks.items() if its.copy == STALE and its.primary_claim == claim]
         witnesses = [claim] if self.marks.copy else self.given_up
         self.is_copy = is_copy or any(is_copied(self.claims[name]) for name in witnesses)
+        self.is_primary, self.stops_instances = is_primary, is_primary or self.is_copy
         self.rivals = [name for name in self.others if marks[name].copy != STALE]
 
     def find_partner(self) -> str:
@@ -97,12 +101,16 @@ class DiskChoice:
         return None
 
     def require_stopped(self, workload: Workload | None) -> None:
-        """The workload's own pod may be on the chosen claim already. A copy's instances are deleted later."""
+        """The workload's own pod may be on the chosen claim already. Instances that will be stopped do not count."""
         for pod in self._kube.list(POD.collection(self.namespace)).items:
             is_instance, written = LABEL_INSTANCE in labels_of(pod), set(written_claims(pod))
             is_own = LABEL_CLUSTER not in labels_of(pod) and (workload is None or workload.owns(pod))
             used = sorted(written & {*self.others, *([] if is_own else [self.claim])})
-            if used and node_of(pod) and not (has_ended(pod) or is_disk_pod(pod) or (is_instance and self.is_copy)):
+            if (
+                used
+                and node_of(pod)
+                and not (has_ended(pod) or is_disk_pod(pod) or (is_instance and self.stops_instances))
+            ):
                 raise AdoptionError(
                     f"cannot use claim {self.claim}: pod {name_of(pod)} may still write to {used[0]}. "
                     f"{self._advise_stop(pod, workload)}"
@@ -175,7 +183,7 @@ class DiskUse:
     def require_no_loss(self) -> None:
         """A claim whose rivals are stale already was chosen by an earlier run."""
         choice = self.choice
-        is_chosen = choice.given_up and not choice.rivals and choice.marks.copy != STALE
+        is_chosen = choice.is_primary or (choice.given_up and not choice.rivals and choice.marks.copy != STALE)
         if self._accepts_loss or is_chosen or (not choice.marks.copy and (self._is_serving or not self._is_mariadb)):
             return
         if not self._is_mariadb:
@@ -187,9 +195,9 @@ class DiskUse:
     def _refuse(self, why: str) -> LossRefusedError:
         return refuse_loss(self.choice, why)
 
-    def stop_copied_pods(self) -> None:
-        """A backup tool may have restored hamgr's pods too. Nothing manages them."""
-        for name in (self.choice.claim, *self.choice.rivals) if self.choice.is_copy else ():
+    def stop_instances(self) -> None:
+        """Stop those that no leader manages, the chosen claim's last. A backup tool may have restored a copy's."""
+        for name in (*self.choice.rivals, self.choice.claim) if self.choice.stops_instances else ():
             DiskFreeing(self._on_claim(name)).stop_pods()
 
     def recover_unmarked(self, *, dry_run: bool) -> None:
@@ -221,10 +229,10 @@ class DiskUse:
         if choice.patches:
             yield from (patch(choice.claim, give(str(self._workload))), patch(*choice.patches[-1]))
         yield Do("", lambda: choice.require_stopped(self._workload))
-        if not self._is_serving:
-            yield Do("", DiskFreeing(self.single).detach)
         if self._is_mariadb:
             yield recover_disk(self.single, self._container, accepts_loss=self._accepts_loss)
+        else:
+            yield Do("", DiskFreeing(self.single).detach)
         for name in (choice.claim, *choice.others, *choice.given_up):
             yield Do("", DiskFreeing(self._on_claim(name)).remove_finalizers)
 

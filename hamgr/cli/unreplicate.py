@@ -12,6 +12,7 @@ from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
 from hamgr.adoption.steps import rehearse_phases
+from hamgr.adoption.unrecorded_pair import choose_unrecorded_disk
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.cli.change import difference
@@ -69,11 +70,11 @@ def unreplicate(
 ) -> int:
     """Turn a pair back into the single database that it was. It restarts once; run it again to resume.
 
-    A copy in another namespace, or a stopped pair that hamgr has no record of, keeps the disk that has every write.
+    A copy in another namespace, or a pair that hamgr has no record of, keeps the disk that has every write.
     """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         is_named = ctx.get_parameter_source("keep") is not ParameterSource.DEFAULT
-        if choice := unreplicating.choose_unrecorded_disk(leader, handover, keep if is_named else None):
+        if choice := choose_unrecorded_disk(leader, handover, keep if is_named else None):
             start_on_disk(handover, choice, accept_loss=False, yes=yes, dry_run=dry_run, may_choose=not is_named)
             return Exit.OK
         found, tool = handover.workload, find_manager(handover.workload.obj)

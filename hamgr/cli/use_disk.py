@@ -59,23 +59,27 @@ def start_on_disk(
 ) -> None:
     """may_choose: take whichever disk of the set has every write, in place of the chosen one."""
     workload, use = handover.workload, DiskUse(handover, choice, accepts_loss=accept_loss)
+    may_choose = may_choose and bool(choice.rivals) and not choice.is_primary
     if use.is_done:
         click.echo(f"Claim {choice.claim} is not marked, and {workload} serves from it already.")
         return
     tool = find_manager(workload.obj)
     is_managed = tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
     disk = "the disk that has every write. Its other claims become stale" if may_choose else f"claim {choice.claim}"
-    click.echo("\n".join([] if may_choose else _describe(choice)))
+    for line in () if may_choose else _describe(choice):
+        click.echo(line)
     use.check()
     click.echo(f"{workload} will run as a single server with the argument {HIDE_SAVED}, on {disk}.")
+    if choice.is_primary:
+        click.echo("The pair is stopped first. Expected downtime: two starts of a pod.")
     if dry_run:
         return
     if not accept_loss and (why := explain_stale(choice.marks)):
         raise refuse_loss(choice, why)
     rehearse_phases(use.list_phases()[: 1 if is_managed else None], handover, None, only_prints=False)
     confirm(f"Start {workload} as a single server?", yes)
-    use.stop_copied_pods()
-    if may_choose and choice.rivals:
+    use.stop_instances()
+    if may_choose:
         choice = DiskChoice(handover.kube, choice.namespace, use.choose_claim(), is_copy=choice.is_copy)
         use = DiskUse(handover, choice, accepts_loss=False)
     else:

@@ -95,7 +95,5 @@ def test_a_reset_selector_and_a_foreign_server_are_undone_and_their_writes_are_k
         with pytest.raises(NotInTime, match="add --accept-loss"):
             stage.order("use-disk", stage.claims[0], "--yes")
         stage.order("use-disk", stage.claims[0], "--accept-loss", "--yes", "-n", NAMESPACE)
-        stage.request("patch", workload, STARTED)
-        stage.wait(lambda: any(map(is_ready, stage.pods())), PATIENCE_S, "the server on the chosen disk")
         assert [list(claims_of(pod)) for pod in stage.pods()] == [[stage.claims[0]]]
         assert read_marks(stage.read(PVC, stage.claims[1])).copy == "stale"

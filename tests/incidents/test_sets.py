@@ -511,7 +511,7 @@ PAIR = (
     Incident("a crash while root's Secret is away", lambda stage: _locked_out(stage, "mariadb", crash=True)),
     Incident("the set's record is no object", _unreadable_record("master: 0"), stays=True),
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
-    Incident("the set's record is lost while all is stopped", _record_lost, "etcd had no record"),
+    Incident("the set's record is lost while all is stopped", _record_lost, "mariadb:1 remains the master"),
     Incident("an empty disk for the replica while all is stopped", _disk_replaced(master=False), stays=True),
     Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True)),
     Incident("wrong replication password", _wrong_password, stays=True),
@@ -604,13 +604,16 @@ def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three, on_one_node):
 
 
 def test_the_command_that_status_names_goes_back_to_data_from_before_the_record(three):
-    """Instance 0 has lost its disk and the set its record, so it has begun as a new one."""
+    """Instance 0 has lost its disk and the set its record and marks, so it has begun as a new one."""
     three.wait_until_alike()
     _mark(three, "before the record")
     three.wait(lambda: all(three.ask_pod(pod, MARKED) for pod in three.replicas()), 30, "the replicas to have it")
     three.order("disable", "mariadb-set")
     _give_empty_disk(three, "data-mariadb-0")
     three.put_record({})
+    for number in (1, 2):
+        unmarked = {"metadata": {"annotations": {"hamgr.io/primary-claim": None}}}
+        three.request("patch", PVC.path(f"data-mariadb-{number}", NAMESPACE), unmarked)
     three.order("enable", "mariadb-set")
     three.wait(
         lambda: all("transaction history differs" in three.state(f"mariadb:{n}") for n in (1, 2)), PATIENCE_S, "status"

@@ -26,10 +26,11 @@ class Stage(ProtectedCluster):
     def stop_hamgr(self):
         self.helm("uninstall", SYSTEM, "hamgr", "--no-hooks")
         self.kubectl("delete", SYSTEM, "pods", "--all", "--force")
+
+    def lose_store(self):
         self.kubectl("delete", "namespace", "hamgr-system")
 
-    def start_hamgr(self, *, has_store):
-        assert not has_store
+    def start_hamgr(self):
         self.install("--set=profile=light", "--create-namespace")
         self.await_hamgr()
 

@@ -28,7 +28,7 @@ def explain_missing_pair(claims: Sequence[Obj], pods: Iterable[Obj], listed: Ite
     text = (
         f"{subject} is a pair that the cluster file lacks. {state}. To take it back, run `hamgr replicate {arguments}`"
     )
-    return Finding("set-missing", text if is_running else f"{text}. For a single server, run {single}")
+    return Finding("set-missing", f"{text}. For a single server, run {single}")
 
 
 def _find_workload(members: Sequence[Obj]) -> str:

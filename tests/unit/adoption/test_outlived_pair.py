@@ -32,11 +32,13 @@ def make_world(primary, *disks, kind=DEPLOYMENT, origin=NAMESPACE, **marks):
     return world
 
 
-def add_instance(world):
+def add_instance(world, *, serves=False):
     spec = Workload(world.kind, world.read(world.kind, "db")).template_with_claims["spec"] | {"nodeName": "n1"}
     labels = {"app": "db", "hamgr.io/cluster": "test", "hamgr.io/resource": "db-db", "hamgr.io/instance": "0"}
+    labels |= {"hamgr.io/role": "active"} if serves else {}
+    status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
     metadata = {"name": "db-db-0-n1", "namespace": NAMESPACE, "uid": "instance", "labels": labels}
-    world.stray_pods[POD.path("db-db-0-n1", NAMESPACE)] = {"metadata": metadata, "spec": spec, "status": {}}
+    world.stray_pods[POD.path("db-db-0-n1", NAMESPACE)] = {"metadata": metadata, "spec": spec, "status": status}
     world.objects |= deepcopy(world.stray_pods)
 
 
@@ -105,7 +107,15 @@ def test_use_disk_resumes_after_an_interruption_at_each_step(kind):
     assert changes > 8
 
 
-def test_a_pair_that_runs_is_taken_back_before_it_is_taken_apart():
+def test_unreplicate_keeps_the_disk_of_the_primary_that_serves_without_a_record():
+    world = make_world(0, REPLACED, SUCCESSOR)
+    add_instance(world, serves=True)
+    assert "Leave out --keep" in str(world.run("unreplicate", "--keep=1").exception)
+    world.order("unreplicate")
+    assert (world.stray_pods, world.recovered, set(world.served_from)) == ({}, ["data"], {"data"})
+
+
+def test_a_pair_that_runs_is_taken_back_with_its_parameters_and_without_a_restart():
     world = make_world(0, params={"max_lag": "17s", "replica_secret": "db-pair"})
     add_instance(world)
     assert "may still write" in str(world.use_disk("data", "--accept-loss").exception)
