@@ -22,7 +22,7 @@ from hamgr.api.codes import look_up
 from hamgr.api.requests import Diagnosis, Unprotect
 from hamgr.api.status import Finding, some_of
 from hamgr.cib.instances import number_of
-from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, mark_member, read_marks
+from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, is_copied, mark_member, read_marks
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import (
     BUDGET,
@@ -109,14 +109,15 @@ class Replication:
     def _list_marked_sets(self) -> set[str]:
         """A pair that the cluster file lacks needs its ids to come back."""
         with suppress(Forbidden):
-            marks = map(read_marks, self._kube.list(PVC.collection(""), label_selector=LABEL_SET).items)
+            claims = self._kube.list(PVC.collection(""), label_selector=LABEL_SET).items
+            marks = (read_marks(claim) for claim in claims if not is_copied(claim))
             return {each.set for each in marks if each.copy == MEMBER}
         return set()
 
     def _add_set(self) -> ClusterText:
         plain = [each for each in self._services if not is_headless(each)]
         names = list(map(name_of, plain or self._services))
-        marked = next((each.params for each in self._marks.values() if each.params), None)
+        marked = next((each.params for each in self._marks.values() if each.params and each.copy), None)
         text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names, marked)
         return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
 

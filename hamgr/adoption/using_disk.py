@@ -120,7 +120,7 @@ class DiskChoice:
         dead = "If its node is dead, switch that off and delete the pod with --force"
         if LABEL_INSTANCE not in labels_of(pod):
             is_own = workload is not None and workload.owns(pod)
-            scale = f" with `kubectl scale {workload.arguments} --replicas=0`" if workload and is_own else ""
+            scale = f" with `kubectl -n {self.namespace} scale {workload} --replicas=0`" if workload and is_own else ""
             return f"Stop it first{scale}. {dead}"
         selector = f"{LABEL_RESOURCE}={labels_of(pod).get(LABEL_RESOURCE)}"
         return (
@@ -155,7 +155,8 @@ class DiskUse:
         self.choice.require_stopped(self._workload)
         self.single.require_unreserved_claims()
         if self._workload.spec.get("paused"):
-            raise AdoptionError(f"{self._workload} is paused: run `kubectl rollout resume {self._workload.arguments}`")
+            resume = f"`kubectl -n {self._workload.namespace} rollout resume {self._workload}`"
+            raise AdoptionError(f"the rollout of {self._workload} is paused: run {resume}")
 
     def inspect(self) -> Reports:
         """Read the set's disks, without changing them."""

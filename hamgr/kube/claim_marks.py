@@ -72,7 +72,14 @@ def read_marks(claim: Obj) -> Marks:
 
 def is_copied(claim: Obj) -> bool:
     """Return whether the claim was restored from a set in another namespace."""
-    return annotations_of(claim).get(ANNOTATION_NAMESPACE, "") not in ("", namespace_of(claim))
+    marks = read_marks(claim)
+    return bool(marks.copy) and marks.namespace not in ("", namespace_of(claim))
+
+
+def select_settings(params: Mapping[str, object]) -> dict[str, str]:
+    """Return a server's parameters without those that say which pod runs, and where. Its objects tell those."""
+    places = ("claim", "image", "namespace", "template", "template_from")
+    return {key: str(value) for key, value in params.items() if key not in places}
 
 
 def list_marked_primaries(claims: Iterable[Obj], set_id: str, own_claim: str) -> list[str]:
@@ -106,7 +113,7 @@ def _parse_pairs(text: str) -> dict[str, str]:
 
 def _parse_params(text: str) -> dict[str, str]:
     try:
-        return {str(key): str(value) for key, value in load_json(text).items()} if text else {}
+        return select_settings(load_json(text)) if text else {}
     except (ValueError, AttributeError):
         return {}
 

@@ -1,8 +1,8 @@
 """From every state of a pair, the printed commands lead to a working pair and to a single server."""
 
+import os
 from contextlib import suppress
 from functools import partial
-from itertools import product
 
 import pytest
 from fixtures.back_end import IS_REAL
@@ -17,12 +17,16 @@ pytestmark = [
     *(pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)),
     pytest.mark.skipif(IS_REAL, reason="tests/real/test_outliving.py reinstalls the chart"),
 ]
-ROWS = product((HEALTHY, FAILED_OVER, PODS_GONE), ("store", "no-store"), (ORIGINAL, COPY), (PAIR, SINGLE))
+GOALS = {  # by the store's fate. Goals share a cluster if the way to a later one leads through the earlier one.
+    "kept": [(COPY, SINGLE), (COPY, PAIR), (ORIGINAL, PAIR), (ORIGINAL, SINGLE)],
+    "lost-to-pair": [(COPY, SINGLE), (COPY, PAIR), (ORIGINAL, PAIR)],
+    "lost-to-single": [(ORIGINAL, SINGLE)],
+}
 
 
 class Stage(ZonedCluster):
     def until(self, condition):
-        self.wait(condition, PATIENCE_S, "the story's next state")
+        self.wait(condition, float(os.environ.get("PAIR_PATIENCE", PATIENCE_S)), "the story's next state")
 
     def stop_hamgr(self):
         self._token = self.status().token
@@ -46,13 +50,15 @@ class Stage(ZonedCluster):
         self.until(lambda: (status := self.status()) and status.token != self._token and status.members == 2)
 
 
-@pytest.mark.parametrize(("state", "store", "namespace", "goal"), list(ROWS))
-def test_printed_commands_reach_the_goal_with_every_acknowledged_row(tmp_path, state, store, namespace, goal):
+@pytest.mark.parametrize("state", [HEALTHY, FAILED_OVER, PODS_GONE])
+@pytest.mark.parametrize("store", GOALS)
+def test_printed_commands_reach_each_goal_with_every_acknowledged_row(tmp_path, state, store):
     with running(Stage(tmp_path / "sandbox", "ab", verb="")) as stage:
-        story = Story(stage, stage.password)
+        story, has_store = Story(stage, stage.password), store == "kept"
         story.begin()
-        story.play(state, store == "store", namespace)
-        story.follow(goal, store == "store", namespace)
+        story.play(state, has_store, with_copy=any(namespace == COPY for namespace, _ in GOALS[store]))
+        for namespace, goal in GOALS[store]:
+            story.follow(goal, has_store, namespace)
 
 
 def test_a_crashed_primarys_disk_serves_while_hamgr_is_down_and_the_next_leader_drops_the_set(tmp_path):

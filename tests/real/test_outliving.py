@@ -48,7 +48,7 @@ def test_printed_commands_reach_the_goal_with_every_acknowledged_row(tmp_path, s
         stage.await_hamgr()
         story = Story(stage, stage.password)
         story.begin()
-        story.play(state, has_store, namespace)
+        story.play(state, has_store, with_copy=namespace == COPY)
         if namespace == COPY:
             with pytest.raises(SandboxError, match=f"is a copy.*use-disk mariadb-data -n {COPY}"):
                 stage.kubectl("scale", f"--namespace={COPY}", "deployment/mariadb", "--replicas=1")

@@ -12,13 +12,12 @@ from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import Source, claims_written
 from hamgr.cluster.tree import primitives, values_of
 from hamgr.clusterfile.agents import Agents, capabilities_of
-from hamgr.kube.claim_marks import MEMBER, Marks
+from hamgr.kube.claim_marks import MEMBER, Marks, select_settings
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_READS, LABEL_RESOURCE, LABEL_ROLE, Obj, labels_of, name_of
 from hamgr.kube.replica_exposure import ROLE_LABELS, list_port_names
 from hamgr.kube.services import selects
 
 _SQL_PORT = "3306"
-_PLACE = ("claim", "namespace", "template_from")  # the objects themselves tell these
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +53,7 @@ def list_sets(cib: Cib, agents: Agents, workloads: Mapping[Source, Obj]) -> Iter
         }
         lender = workloads.get((held.namespace, held.workload), {})
         port = params.get("sql_port") or params.get("port") or _SQL_PORT
-        claims, settings = _find_claims(members, workloads), {k: v for k, v in params.items() if k not in _PLACE}
+        claims, settings = _find_claims(members, workloads), select_settings(params)
         yield ReplicatedSet(name, held.namespace, claims, held.workload, lender, port, services, settings)
 
 
