@@ -1,6 +1,5 @@
 """From every state of a pair, the printed commands lead to a working pair and to a single server."""
 
-import os
 from contextlib import suppress
 from functools import partial
 
@@ -26,7 +25,7 @@ GOALS = {  # by the store's fate. Goals share a cluster if the way to a later on
 
 class Stage(ZonedCluster):
     def until(self, condition):
-        self.wait(condition, float(os.environ.get("PAIR_PATIENCE", PATIENCE_S)), "the story's next state")
+        self.wait(condition, PATIENCE_S, "the story's next state")
 
     def stop_hamgr(self):
         self._token = self.status().token
