@@ -1,16 +1,19 @@
 """Two rows of the table in tests/e2e/test_outliving.py, with the chart, its policies and a real reinstall."""
 
-from pathlib import Path
-
 import pytest
 from fixtures.outliving import COPY, HEALTHY, ORIGINAL, PAIR, PODS_GONE, SINGLE, Story
 from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from fixtures.zoned_cluster import log
 from hamgr_sandbox.errors import SandboxError
+from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.seed import ZONAL_CLASS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
-MANIFEST = Path(__file__).with_name("single_chart") / "templates/server.yaml"
+MANIFEST = (EXAMPLES / "mariadb-deployment.yaml").read_text()
+MANIFEST = MANIFEST.replace("20Gi", "1Gi").replace(
+    "  accessModes:", f"  storageClassName: {ZONAL_CLASS}\n  accessModes:"
+)
 
 
 class Stage(ProtectedCluster):
@@ -31,6 +34,7 @@ class Stage(ProtectedCluster):
         self.kubectl("delete", "namespace", "hamgr-system")
 
     def start_hamgr(self):
+        self.run("untaint")
         self.install("--set=profile=light", "--create-namespace")
         self.await_hamgr()
 
@@ -43,8 +47,8 @@ def test_printed_commands_reach_the_goal_with_every_acknowledged_row(tmp_path, s
     with stage.installed():
         if namespace == COPY:
             stage.kubectl("create", "namespace", COPY)
-            stage.install("--set=profile=light", f"--set=namespaces={{{ORIGINAL},{COPY}}}")
-        stage.kubectl("apply", "--validate=false", f"--filename={MANIFEST}")
+            stage.install("--set=profile=light", f"--set=namespaces={{{ORIGINAL},{COPY}}}", "--wait")
+        stage.kubectl("apply", "--validate=false", "--filename=-", stdin=MANIFEST)
         stage.await_hamgr()
         story = Story(stage, stage.password)
         story.begin()
