@@ -29,6 +29,13 @@ def is_serving(handover: Handover) -> bool:
     return any(is_ready(pod) and set(workload.claims) <= set(claims_of(pod)) for pod in own)
 
 
+def stop_failed_server(handover: Handover) -> None:
+    """A plain server crashes in a loop on a disk that needs a recovery, and keeps it attached."""
+    if handover.reread().workload.spec.get("replicas"):
+        handover.workload.make_own_patch({"spec": {"replicas": 0}}).apply(handover.kube)
+    handover.wait(handover.find_own_pod)
+
+
 def recover_disk(handover: Handover, container: str, *, accepts_loss: bool = False, is_clean: bool = False) -> Do:
     """handover: its workload has the claim. is_clean: a primary was just seen to stop on it, so nothing is to do."""
     workload = handover.workload
@@ -37,9 +44,7 @@ def recover_disk(handover: Handover, container: str, *, accepts_loss: bool = Fal
     def recover() -> None:
         if is_clean or is_serving(handover):
             return
-        if handover.reread().workload.spec.get("replicas"):  # its server crashes in a loop
-            workload.make_own_patch({"spec": {"replicas": 0}}).apply(handover.kube)
-        handover.wait(handover.find_own_pod)
+        stop_failed_server(handover)
         DiskFreeing(handover).detach()
         report = run_disk_pod(handover, make_disk_pod(workload, container, RECOVER, accepts_loss=accepts_loss))
         if not report.has_applied:

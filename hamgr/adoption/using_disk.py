@@ -14,11 +14,20 @@ from hamgr.adoption.disk_pod import INSPECT, DiskReport, is_disk_pod, make_disk_
 from hamgr.adoption.freeing import DiskFreeing
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.pairing import PROTECTED, Pairing, make_single_patch
-from hamgr.adoption.recovering import is_mariadb, is_serving, recover_disk
+from hamgr.adoption.recovering import is_mariadb, is_serving, recover_disk, stop_failed_server
 from hamgr.adoption.shared_steps import delete_revisions, give_back, restore_services
 from hamgr.adoption.steps import Change, Delete, Do, Phase, Step
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
-from hamgr.kube.claim_marks import LABEL_MADE_FOR, STALE, choose_disk, clear_marks, is_copied, mark_stale, read_marks
+from hamgr.kube.claim_marks import (
+    LABEL_MADE_FOR,
+    STALE,
+    UNKNOWN_PRIMARY,
+    choose_disk,
+    clear_marks,
+    is_copied,
+    mark_stale,
+    read_marks,
+)
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -161,6 +170,8 @@ class DiskUse:
     def inspect(self) -> Reports:
         """Read the set's disks, without changing them."""
         reports: dict[str, DiskReport | str] = {}
+        if not self._is_serving:
+            stop_failed_server(self.single)
         for name in (self.choice.claim, *self.choice.rivals):
             handover = self._on_claim(name)
             if name != self.choice.claim:
@@ -184,7 +195,9 @@ class DiskUse:
     def require_no_loss(self) -> None:
         """A claim whose rivals are stale already was chosen by an earlier run."""
         choice = self.choice
-        is_chosen = choice.is_primary or (choice.given_up and not choice.rivals and choice.marks.copy != STALE)
+        is_settled = choice.marks.primary_claim in ("", UNKNOWN_PRIMARY, choice.claim, *choice.given_up)
+        was_chosen = choice.given_up and is_settled and not choice.rivals and choice.marks.copy != STALE
+        is_chosen = choice.is_primary or was_chosen
         if self._accepts_loss or is_chosen or (not choice.marks.copy and (self._is_serving or not self._is_mariadb)):
             return
         if not self._is_mariadb:

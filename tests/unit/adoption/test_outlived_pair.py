@@ -10,7 +10,7 @@ from fixtures.mode_world import EMPTY, NAMESPACE, Killed, World
 from hamgr.adoption.resources import find_resources
 from hamgr.adoption.workload import Workload
 from hamgr.executor.succession import has_succeeded
-from hamgr.kube.claim_marks import UNKNOWN_PRIMARY, clear_marks, read_marks, write_marks
+from hamgr.kube.claim_marks import UNKNOWN_PRIMARY, clear_marks, mark_stale, read_marks, write_marks
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, SERVICE, STATEFUL_SET
 
 MARK = 2**31 + 5
@@ -176,3 +176,30 @@ def test_a_leader_drops_the_whole_set_of_a_workload_that_was_given_back():
         world.read_file().file, Workload.sketch("deployment/db", "shop", ["data-1"]), split_groups=True
     )
     assert {each.id for each in found} == {"db-set", "db-server", "db-data", "db-db", "db-writes"}
+
+
+def test_a_stale_claim_of_an_earlier_pair_is_no_consent_to_lose_the_primarys_disk():
+    world = make_world(1, REPLACED)
+    world.objects[PVC.path("earlier", NAMESPACE)] = {
+        "metadata": {"name": "earlier", "namespace": NAMESPACE},
+        "spec": {},
+    }
+    world.patch_merge(PVC.path("earlier", NAMESPACE), mark_stale("db-db", "data"))
+    world.delete(PVC.path("data-1", NAMESPACE))
+    assert "the last primary's claim is data-1" in str(world.use_disk("data").exception)
+
+
+def test_a_server_that_fails_on_an_unmarked_snapshot_is_stopped_for_the_recovery(monkeypatch):
+    world = World()
+    world.read(DEPLOYMENT, "db")["spec"]["template"]["spec"]["containers"][1]["image"] = "mariadb:10.11"
+    assert "serves from it already" in world.use_disk("data").output
+    world.read(POD, "db-0")["status"] = {}
+    replicas, run = [], world._run_disk_pod
+
+    def run_disk_pod(*arguments):
+        replicas.append(world.read(DEPLOYMENT, "db")["spec"]["replicas"])
+        run(*arguments)
+
+    monkeypatch.setattr(world, "_run_disk_pod", run_disk_pod)
+    assert (world.use_disk("data").exception, replicas, world.recovered) == (None, [0, 0], ["data"])
+    assert world.read(DEPLOYMENT, "db")["spec"]["replicas"] == 1
