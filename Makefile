@@ -79,9 +79,12 @@ test-release: setup-real ## weekly in CI: the incidents, and the long tests on a
 test-zones: setup-real ## on a real Kubernetes: replicate a database under 16 writers, lose each of its zones, and print the pauses
 	tools/test-real -s tests/e2e/test_replicate.py -k each_zone $(PYTEST_ARGS)
 
-.PHONY: test-sick-nodes
-test-sick-nodes: setup-real ## on a real Kubernetes: databases on nodes that are sick but not dead; prints their outages (about 20 minutes)
+.PHONY: test-sick-nodes test-everyday-events
+test-sick-nodes: setup-real ## on a real Kubernetes: databases on nodes that are sick but not dead; prints their outages (about 11 minutes)
 	tools/test-real -s tests/real/test_sick_nodes.py $(PYTEST_ARGS)
+
+test-everyday-events: setup-real ## on a real Kubernetes: backups, restores, restarts and other events that must move no database (about 9 minutes)
+	tools/test-real -s tests/real/test_everyday_events.py $(PYTEST_ARGS)
 
 .PHONY: test-pythons lint-workflows dist
 test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge (SIMULATIONS=: with the simulations)

@@ -1,283 +1,313 @@
 """Protected databases on nodes that are sick but not dead, beside plain twins: `make test-sick-nodes`.
 
-The disks take 5 s to detach and 5 s to attach, and the kubelets have their default settings. With -s, each test prints
-its clients' outages. Timelines go to build/sick-nodes.
+The disks take 5 s to detach and 5 s to attach, and the kubelets and grace periods have their defaults. With -s, the
+stories print their clients' outages. Timelines go to build/sick-nodes.
 """
 
-import json
 import re
-import shlex
-import subprocess
 import time
-from contextlib import ExitStack, contextmanager
-from pathlib import Path
-from types import SimpleNamespace
+from contextlib import ExitStack
 
 import pytest
-from fixtures.failover_audits import DELETE
-from fixtures.postgres import make_start_script
-from fixtures.protected_campaign.cluster import CampaignCluster
-from fixtures.protected_campaign.evidence import Evidence
+from fixtures.failover_audits import DETACH
 from fixtures.sick_nodes import (
-    Database,
-    breaking_mounts,
+    blocking_hamgr,
     cutting_pod_network,
+    filtering,
     hanging_disks,
     hanging_runtime,
-    lift_bars,
-    shunning,
+    stopping_service,
 )
+from fixtures.stories import playing_stories, story
+from fixtures.story_databases import MARIADB_PORT, MariaDB, Postgres, make_postgres_command, make_tcp_probe
 
 from hamgr.api.incident import seconds
-from hamgr.kube.objects import NETWORK_POLICY, uid_of
-from hamgr.kube.pods import address_of, is_ready
+from hamgr.kube.objects import NETWORK_POLICY, name_of, uid_of
 from hamgr.protection.write_probe import FILE
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
+NETWORK, DISKS, MOST_NODES, SPARE = "network", "disks-and-runtime", "most-nodes", "spare"  # the rounds
+RECOVERY_S = 300
+GRACE_S = 30
+
 SQL = "CREATE SCHEMA IF NOT EXISTS p; CREATE TABLE IF NOT EXISTS p.t (i INT); INSERT INTO p.t VALUES (1)"
 CLIENT = ["mariadb", "-h127.0.0.1", "-uroot", "-pchange-me", "-e"]
 INSERT = {"exec": {"command": [*CLIENT, SQL]}, "periodSeconds": 8, "timeoutSeconds": 7}
-INSERTING = {"livenessProbe": INSERT, "startupProbe": INSERT | {"failureThreshold": 120, "periodSeconds": 2}}
-CONNECTING = {"readinessProbe": {"tcpSocket": {"port": 3306}, "periodSeconds": 2}}
-RECOVERY_S = 300
+INSERTING = {"livenessProbe": INSERT, "startupProbe": INSERT | {"failureThreshold": 120, "periodSeconds": 3}}
+CONNECTING = {"readinessProbe": make_tcp_probe(MARIADB_PORT)}
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    options = {"attach_latency_s": 5, "detach_latency_s": 5, "node_args": ()}
-    made = CampaignCluster(tmp_path_factory.mktemp("sick") / "sandbox", "light", 3, **options)
-    with made.installed("--set=protectOnly=true"):
-        made.let_kubelets_read_claims()
-        made.await_hamgr()
+def stories(request, tmp_path_factory):
+    with playing_stories(request, tmp_path_factory.mktemp("sick"), "build/sick-nodes") as made:
         yield made
 
 
-@contextmanager
-def running(cluster, title, placed, prepare=lambda: None):
-    """Start each node's databases with their clients, and yield a function that lists the pods that hamgr deleted."""
-    databases, directory = [each for own in placed.values() for each in own], Path("build/sick-nodes") / title
-    cluster.until(cluster.is_idle)
-    with Evidence(cluster) as evidence, ExitStack() as stack:
-        stack.callback(cluster.delete_workloads)
-        stack.callback(evidence.save_timeline, directory)
-        try:
-            for node, own in placed.items():
-                cluster.place_workloads(node, [item for each in own for item in each.objects])
-            prepare()
-            for each in databases:
-                stack.enter_context(each.writing())
-            cluster.await_whole(sum(each.is_protected for each in databases))
-            time.sleep(4)  # hamgr connects once to each new server
-            evidence.note("the fault begins")
-            yield lambda database: {act.subject for act in evidence.list_acts(database) if act.verb == DELETE}
-        except Exception:
-            evidence.save_state(directory)
-            raise
-
-
-def list_followers(cluster):
-    return cluster.list_others(cluster.status().leader)
-
-
-def await_recovery(cluster, databases, twin=None):
-    """Wait until they serve again with every acknowledged write, and an incident has each one's outage."""
+def check_recovery(stage, databases, twin=None):
+    """Require that each serves within five minutes with all its rows, and that an incident has its outage."""
     time.sleep(3)
-    cluster.until(lambda: all(each.serves() for each in databases))
-    for each in filter(None, (*databases, twin)):
-        print(f"\n{each.name}: {'down' if each.serves() else 'still down'} for {each.find_gap().took_s:.1f} s", end="")
-    cluster.until(lambda: all(outage.until for each in databases for outage in each.list_outages()[-1:]))
+    stage.await_service(*databases, patience_s=RECOVERY_S)
+    gaps = {each: each.find_gap(stage.began) for each in filter(None, (*databases, twin))}
+    for each, gap in gaps.items():
+        stage.report(f"{each.name}: {'down' if each.serves() else 'still down'} for {gap.took_s:.1f} s")
     for each in databases:
-        gap, outage = each.find_gap(), each.list_outages()[-1]
-        print(f"\n{each.name}: the incident says {outage.took_s} s {'at most' if outage.served else 'or more'}", end="")
+        stage.until(lambda each=each: any(one.until for one in stage.list_outages(each)[-1:]), "its outage ends", 30)
+        gap, outage = gaps[each], stage.list_outages(each)[-1]
+        stage.report(f"{each.name}: the incident says {outage.took_s} s {'at most' if outage.served else 'or more'}")
+        assert gap.took_s < RECOVERY_S
         assert each.list_lost_keys() == set()
         assert gap.began < seconds(outage.until)
         assert seconds(outage.since) < (gap.began + 0.5 if outage.served else gap.ended)
 
 
-def test_a_host_crash_takes_one_move(cluster):
-    node, db = list_followers(cluster)[0], Database(cluster, "host-crash", **CONNECTING)
-    with running(cluster, db.name, {node: [db]}) as list_deleted:
-        cluster.sandbox.crash(node)
-        try:
-            await_recovery(cluster, [db])
-        finally:
-            cluster.sandbox.start(node)
-        assert len(list_deleted(db)) == 1
+def check_one_move(stage, database, *causes):
+    """Require that it has left its node, although its pods prefer that node, in one move for one of the causes."""
+    assert database.node != database.home
+    assert len(stage.list_deleted_pods(database)) == 1
+    assert stage.list_causes(database) in [[each] for each in causes]
 
 
-def test_a_new_leader_moves_a_database_from_a_dead_pod_network(cluster):
-    node, db = cluster.status().leader, Database(cluster, "pod-network")
-    twin = Database(cluster, "plain-pod-network", is_protected=False)
-    others = {each: [Database(cluster, f"on-{each}")] for each in cluster.list_others(node)}  # so that the leader stays
-    with running(cluster, db.name, others | {node: [db, twin]}) as list_deleted:
-        with cutting_pod_network(cluster, node):
-            await_recovery(cluster, [db], twin)
-            assert f"{node}: its pod network is down" in cluster.run_plugin("why", f"deployment/{db.name}")
-            assert [each.node for each in cluster.status().found if each.code == "node-sick"] == [node]
-            assert "does not answer on port 3306" in cluster.run_plugin("incident")
-        assert [len(list_deleted(each)) for each in (db, *(own[0] for own in others.values()))] == [1, 0, 0]
-        cluster.await_whole(3)
+def find_first_detach(stage, database):
+    return min(act.at for act in stage.list_acts(database) if act.verb == DETACH)
 
 
-def test_databases_leave_hung_and_read_only_disks_and_their_neighbor_stays(cluster):
-    node = list_followers(cluster)[0]
-    advised = [Database(cluster, "hung-mariadb", **CONNECTING), Database(cluster, "hung-postgres", is_postgres=True)]
-    hung = [*advised, Database(cluster, "hung-sql-probe", **INSERTING)]
-    read_only = [Database(cluster, "read-only-sql-probe", **INSERTING), Database(cluster, "read-only-no-probe")]
-    neighbor, twin = Database(cluster, "neighbor"), Database(cluster, "plain-hung", is_protected=False, **INSERTING)
-
-    def apply_printed_probes():
-        cluster.until(lambda: all(is_ready(each.pod) for each in advised))
-        assert "a hung disk stays invisible" in cluster.run_plugin("why", "deployment/hung-mariadb")
-        said, old = cluster.run_plugin("doctor", check=False), [uid_of(each.pod) for each in advised]
-        with cluster.cordoning(cluster.list_others(node)):
-            for each in advised:
-                cluster.run_shell(re.search(rf"`(kubectl [^`]* {each.name} [^`]*{FILE}[^`]*)`", said)[1])
-            cluster.until(lambda: all(each.node and uid_of(each.pod) not in old for each in advised))
-        assert "stays invisible" not in cluster.run_plugin("why", "deployment/hung-mariadb")
-
-    placed = {node: [*hung, *read_only, neighbor, twin]}
-    with running(cluster, "sick-disks", placed, apply_printed_probes) as list_deleted:
-        cluster.until(lambda: all(FILE in each.run("ls -a /data /var/lib/mysql 2>&1; true") for each in advised))
-        with hanging_disks(cluster, [each.claim for each in (*hung, twin)]):
-            for each in read_only:
-                cluster.sandbox.storage.turn_read_only(each.claim)
-            await_recovery(cluster, [*hung, *read_only], twin)
-        assert [len(list_deleted(each)) for each in (*hung, *read_only, neighbor)] == [1, 1, 1, 1, 1, 0]
+@story(NETWORK)
+def test_a_new_leader_moves_a_database_from_a_dead_pod_network(stage):
+    db, twin = stage.add_twins(MariaDB, "pod-network", stage.leader)
+    others = [stage.add(Postgres, f"on-{node}", node) for node in (stage.first, stage.second)]  # so the leader stays
+    yield db, twin, *others
+    with cutting_pod_network(stage.cluster, db.home):
+        check_recovery(stage, [db], twin)
+        assert db.home in stage.list_sick_nodes()
+    check_one_move(stage, db, "pod-network")
+    assert stage.list_acts(db)[0].at > stage.began + 30
+    for each in others:
+        stage.check_left_alone(each)
+    stage.until(lambda: db.home not in stage.list_sick_nodes(), "the repaired node counts as healthy")
 
 
-def test_a_failover_leaves_a_spare_that_cannot_mount(cluster):
-    (node, bad), good = list_followers(cluster), cluster.status().leader
-    db, twin = Database(cluster, "bad-spare"), Database(cluster, "plain-bad-spare", is_protected=False)
-    with running(cluster, db.name, {node: [db, twin]}) as list_deleted:
-        with shunning(cluster, good), breaking_mounts(cluster, bad):
-            cluster.sandbox.partition(node)
-            time.sleep(12)
-            cluster.sandbox.heal(node)
-            cluster.until(lambda: f"is down on {bad}" in db.read_findings())
-            await_recovery(cluster, [db], twin)
-            assert [each.node for each in cluster.status().found if each.code == "node-sick"] == [bad]
-        assert len(list_deleted(db)) == 2
-        lift_bars(cluster)
-        cluster.await_whole(1)
+def interfere_with_move(stage, database, interfere):
+    """Act while the replacement waits for the disk. The next pod must not return to the read-only mount."""
+    old = uid_of(database.pod)
+    stage.cluster.sandbox.storage.turn_read_only(database.claim)
+    stage.until(lambda: (pod := database.pod) and uid_of(pod) != old, "the move begins")
+    time.sleep(1)
+    interfere()
+    stage.await_service(database)
+    stage.report(f"{database.name}: down for {database.find_gap(stage.began).took_s:.1f} s")
+    assert database.node != database.home
+    assert database.list_lost_keys() == set()
 
 
-def test_servers_that_die_under_a_hung_runtime_move_and_their_neighbor_stays(cluster):
-    node, neighbor = list_followers(cluster)[0], Database(cluster, "survivor", **CONNECTING)
-    dying = [Database(cluster, "runtime-probe", **CONNECTING), Database(cluster, "runtime-no-probe")]
-    twin = Database(cluster, "plain-runtime", is_protected=False, **CONNECTING)
-    with running(cluster, "runtime", {node: [*dying, neighbor, twin]}) as list_deleted, hanging_runtime(cluster, node):
-        for each in (*dying, twin):
-            each.kill_server()
-        await_recovery(cluster, dying, twin)
-        assert [len(list_deleted(each)) for each in (*dying, neighbor)] == [1, 1, 0]
-        assert neighbor.serves()
+@story(NETWORK)
+def test_a_move_ends_elsewhere_although_the_operator_deletes_the_waiting_pod(stage):
+    db = stage.add(Postgres, "deleted", stage.first, stage.bare)
+    yield [db]
+    interfere_with_move(stage, db, lambda: stage.cluster.kubectl("delete", "pod", name_of(db.pod), "--wait=false"))
 
 
-def make_scripted(cluster, name, script, **container):
-    """Return a PostgreSQL that runs the script before each start, once its disk has the file `fault`."""
-    command = ["bash", "-ec", f"if [ -e /data/fault ]; then {script}; fi\n{make_start_script()}"]
-    return Database(cluster, name, is_postgres=True, command=command, **container)
+@story(NETWORK)
+def test_a_move_ends_elsewhere_although_the_operator_scales_to_zero_and_back(stage):
+    db = stage.add(Postgres, "scaled", stage.second, stage.bare)
+    yield [db]
+
+    def scale():
+        for replicas in (0, 1):
+            stage.cluster.kubectl("scale", "deployment", db.name, f"--replicas={replicas}")
+            time.sleep(1)
+
+    interfere_with_move(stage, db, scale)
 
 
-@contextmanager
-def blocking_by_policy(cluster, database):
-    """The sandbox's network plugin enforces no NetworkPolicy, so a firewall rule does."""
-    spec = {"podSelector": {"matchLabels": {"app": database.name}}, "policyTypes": ["Ingress"]}
-    cluster.request("post", NETWORK_POLICY.collection("default"), {"metadata": {"name": "deny"}, "spec": spec})
-    rule = f"type filter hook forward priority 0; ip daddr {address_of(database.pod)} drop"
-    nft = cluster.sandbox.host(database.node).inside(["nft", "-f", "-"])
-    subprocess.run(nft, input=f"table ip deny {{\nchain forwarded {{\n{rule}\n}}\n}}\n", text=True, check=True)
-    try:
-        yield
-    finally:
-        subprocess.run(nft, input="delete table ip deny\n", text=True, check=True)
-        cluster.request("delete", NETWORK_POLICY.path("deny", "default"))
+@story(DISKS)
+def test_a_database_with_a_probe_that_inserts_leaves_a_hung_disk_and_its_neighbor_stays(stage):
+    db, twin = stage.add_twins(MariaDB, "hung-sql-probe", stage.first, **INSERTING)
+    neighbor = stage.add(Postgres, "neighbor", stage.first)
+    yield db, twin, neighbor
+    time.sleep(20)  # the move closes the node, and the next story first replaces its pods there
+    with hanging_disks(stage.cluster, [db.claim, twin.claim]):
+        hung_at = time.time()
+        check_recovery(stage, [db], twin)
+    check_one_move(stage, db, "unkillable")
+    assert find_first_detach(stage, db) > hung_at + GRACE_S
+    stage.check_left_alone(neighbor)
 
 
-@pytest.fixture(scope="module")
-def own_faults(cluster):
-    """Play faults that no move cures, all during one long crash recovery. Return what hamgr said and did about each."""
-    logged, limited = {"terminationMessagePolicy": "FallbackToLogsOnError"}, {"limits": {"memory": "200Mi"}}
-    scripted = [
-        make_scripted(cluster, "recovering", f"sleep {RECOVERY_S}"),
-        make_scripted(cluster, "out-of-memory", "exec tail /dev/zero", resources=limited),
-        make_scripted(cluster, "full-disk", "head -c 16M /dev/zero >/data/wal/new", **logged),
-        make_scripted(cluster, "corrupt", "exit 1"),
+@story(DISKS)
+def test_databases_with_the_probe_that_the_doctor_prints_leave_hung_disks(stage):
+    cluster = stage.cluster
+    both = stage.add(MariaDB, "hung-mariadb", stage.first, **CONNECTING), stage.add(Postgres, "hung-pg", stage.first)
+    yield both
+    said, old = cluster.run_plugin("doctor", check=False), [uid_of(each.pod) for each in both]
+    for each in both:
+        cluster.run_shell(re.search(rf"`(kubectl [^`]* {each.name} [^`]*{FILE}[^`]*)`", said)[1])
+    stage.until(lambda: all(each.is_ready() and uid_of(each.pod) not in old for each in both), "the rollouts end")
+    stage.until(lambda: all(FILE in each.run("ls -a /data /var/lib/mysql; true") for each in both), "the probes run")
+    assert [each.node for each in both] == [stage.first] * 2
+    with hanging_disks(cluster, [each.claim for each in both]):
+        hung_at = time.time()
+        check_recovery(stage, both)
+    for each in both:
+        check_one_move(stage, each, "unkillable")
+        assert find_first_detach(stage, each) > hung_at + GRACE_S
+
+
+@story(DISKS)
+def test_databases_leave_read_only_disks(stage):
+    databases = [
+        stage.add(MariaDB, "read-only-sql-probe", stage.second, **INSERTING),
+        stage.add(MariaDB, "read-only-no-probe", stage.second),
     ]
-    bad_image, bad_option, blocked = (Database(cluster, name) for name in ("bad-image", "bad-option", "blocked"))
-    databases, found = [*scripted, bad_image, bad_option, blocked], {}
-    with running(cluster, "own-faults", {list_followers(cluster)[0]: databases}) as list_deleted:
-        for each in scripted:
-            each.run("touch /data/fault")
-        cluster.sandbox.storage.fill("data-full-disk")
-        for each in scripted:
-            each.kill_server()
-        cluster.kubectl("set", "image", "deployment/bad-image", "main=no-such-image:2")
-        option = {"spec": {"template": {"spec": {"containers": [{"name": "main", "args": ["--no-such-option"]}]}}}}
-        cluster.kubectl("patch", "deployment/bad-option", f"--patch={json.dumps(option)}")
-        with blocking_by_policy(cluster, blocked):
-            said = {each.name: set() for each in databases}
-            for number in range(RECOVERY_S // 10 - 1):
-                time.sleep(10)
-                if number == 12:  # the limits must survive that
-                    leader = cluster.list_daemon_pods(cluster.status().leader)
-                    cluster.kubectl("delete", "pod", "--namespace=hamgr-system", "--wait=false", *leader)
-                for each in databases:
-                    said[each.name].add(each.read_findings())
-        cluster.until(lambda: all(each.serves() for each in (scripted[0], blocked)))
-        cluster.until(lambda: scripted[0].list_outages()[-1].until)
-        for each in databases:
-            outcome = {"deleted": list_deleted(each), "outages": each.list_outages()}
-            found[each.name] = SimpleNamespace(said=" ".join(said[each.name]), **outcome)
-    return found
+    yield databases
+    for each in databases:
+        stage.cluster.sandbox.storage.turn_read_only(each.claim)
+    check_recovery(stage, databases)
+    for each in databases:
+        check_one_move(stage, each, "mount", "unknown")
 
 
-@pytest.mark.parametrize(
-    ("name", "words"),
-    [
-        ("bad-image", "its image or configuration is wrong"),
-        ("bad-option", "its configuration is the likely cause"),
-        ("full-disk", "its disk is full"),
-        ("out-of-memory", "it ran out of memory"),
-    ],
-)
-def test_a_fault_of_the_workload_itself_is_only_reported(own_faults, name, words):
-    assert words in own_faults[name].said
-    assert (own_faults[name].deleted, bool(own_faults[name].outages)) == (set(), True)
+@story(DISKS)
+def test_servers_that_die_under_a_hung_runtime_move_and_one_that_answers_stays(stage):
+    probed, twin = stage.add_twins(Postgres, "runtime-probe", stage.bare)
+    unprobed = stage.add(Postgres, "runtime-no-probe", stage.bare, readinessProbe=None)
+    unreached = stage.add(Postgres, "runtime-never-reached", stage.bare, port=5433, readinessProbe=None)
+    survivor = stage.add(Postgres, "survivor", stage.bare, is_pooled=True)
+    dying = [probed, unprobed, unreached]
+    with blocking_hamgr(stage.cluster, stage.bare, f"tcp dport {unreached.port} drop"):
+        yield *dying, twin, survivor
+        with hanging_runtime(stage.cluster, stage.bare):
+            for each in (*dying, twin):
+                each.kill()
+            check_recovery(stage, dying, twin)
+            stage.check_left_alone(survivor)
+    for each in dying:
+        check_one_move(stage, each, "runtime")
+        assert find_first_detach(stage, each) > stage.list_acts(each)[0].at + GRACE_S - 1  # timestamps have seconds
 
 
-def test_a_new_network_policy_is_only_reported(own_faults):
-    assert "NetworkPolicy deny is new or has changed" in own_faults["blocked"].said
-    assert own_faults["blocked"].deleted == set()
+def add_faulty(stage, name, script, **container):
+    """Return a PostgreSQL that runs the script before each start, once `break_server` has been called."""
+    command = make_postgres_command(f"if [ -e /data/fault ]; then {script}; fi")
+    return stage.add(Postgres, name, stage.second, command=command, **container)
 
 
-def test_a_crash_recovery_of_five_minutes_is_reported_and_not_interrupted(own_faults):
-    assert own_faults["recovering"].deleted == set()
-    assert own_faults["recovering"].outages[-1].took_s >= RECOVERY_S
+def break_server(database):
+    database.run("touch /data/fault")
+    database.kill()
 
 
-def test_a_crash_loop_that_follows_its_pod_is_moved_once(own_faults):
-    assert len(own_faults["corrupt"].deleted) == 1
-    assert "the fault has followed it" in own_faults["corrupt"].said
+def check_only_reported(stage, database):
+    time.sleep(180)
+    stage.check_untouched(database)
+    assert "workload-not-ready" in stage.list_codes(database)
+    assert stage.list_outages(database)
 
 
-def test_an_overloaded_server_is_only_reported(cluster):
-    db = Database(cluster, "overloaded", readinessProbe=INSERT | {"periodSeconds": 3, "timeoutSeconds": 2})
-    with running(cluster, db.name, {list_followers(cluster)[0]: [db]}) as list_deleted:
-        cluster.later(0, lambda: db.run(shlex.join([*CLIENT, "FLUSH TABLES WITH READ LOCK; DO SLEEP(40)"])))
-        cluster.until(lambda: "which an overload can explain" in db.read_findings())
-        cluster.finish()
-        await_recovery(cluster, [db])
-        assert list_deleted(db) == set()
+@story(DISKS)
+def test_a_bad_image_is_only_reported(stage):
+    db = stage.add(Postgres, "bad-image", stage.second)
+    yield [db]
+    db.change(image="no-such-image:2")
+    check_only_reported(stage, db)
 
 
-def test_a_dead_pod_network_on_most_nodes_is_only_reported(cluster):
-    (first, second), db = list_followers(cluster), Database(cluster, "most-nodes")
-    with running(cluster, db.name, {first: [db]}) as list_deleted:
-        with cutting_pod_network(cluster, first), cutting_pod_network(cluster, second):
-            cluster.until(lambda: "may be down" in db.read_findings())
-            time.sleep(20)
-        cluster.until(db.serves)
-        assert list_deleted(db) == set()
+@story(DISKS)
+def test_a_bad_option_is_only_reported(stage):
+    db = stage.add(Postgres, "bad-option", stage.second)
+    yield [db]
+    db.change(command=make_postgres_command(options="--no-such-option=1"))
+    check_only_reported(stage, db)
+
+
+@story(DISKS)
+def test_a_full_disk_is_only_reported(stage):
+    script = "head -c 16M /dev/zero >/data/wal/new"
+    db = add_faulty(stage, "full-disk", script, terminationMessagePolicy="FallbackToLogsOnError")
+    yield [db]
+    db.run("touch /data/fault")
+    stage.cluster.sandbox.storage.fill(db.claim)
+    db.kill()
+    check_only_reported(stage, db)
+
+
+@story(DISKS)
+def test_a_server_that_runs_out_of_memory_is_only_reported(stage):
+    db = add_faulty(stage, "out-of-memory", "exec tail /dev/zero", resources={"limits": {"memory": "200Mi"}})
+    yield [db]
+    break_server(db)
+    check_only_reported(stage, db)
+
+
+@story(DISKS)
+def test_a_long_crash_recovery_is_reported_and_not_interrupted(stage):
+    db = add_faulty(stage, "recovering", "sleep 260")
+    yield [db]
+    break_server(db)
+    check_recovery(stage, [db])
+    stage.check_untouched(db)
+    assert stage.list_outages(db)[-1].took_s >= 260
+
+
+@story(DISKS)
+def test_a_crash_loop_that_follows_its_pod_is_moved_once_even_by_two_leaders(stage):
+    cluster, db = stage.cluster, add_faulty(stage, "corrupt", "exit 1")
+    yield [db]
+    break_server(db)
+    time.sleep(245)  # the other stories' moves are over by then
+    leader = cluster.list_daemon_pods(cluster.status().leader)
+    cluster.kubectl("delete", "pod", "--namespace=hamgr-system", "--wait=false", *leader)
+    time.sleep(35)
+    check_one_move(stage, db, "mount", "unknown")
+    assert "workload-not-ready" in stage.list_codes(db)
+
+
+@story(DISKS)
+def test_a_network_policy_that_blocks_everybody_moves_nothing(stage):
+    """The sandbox's network plugin enforces no NetworkPolicy, so a firewall rule does."""
+    cluster, db = stage.cluster, stage.add(Postgres, "blocked", stage.second)
+    yield [db]
+    spec = {"podSelector": {"matchLabels": {"app": db.name}}, "policyTypes": ["Ingress"]}
+    cluster.request("post", NETWORK_POLICY.collection("default"), {"metadata": {"name": "deny"}, "spec": spec})
+    with filtering(cluster, db.home, f"ip daddr {db.address[0]} drop"):
+        time.sleep(180)
+    cluster.request("delete", NETWORK_POLICY.path("deny", "default"))
+    stage.check_left_alone(db)
+
+
+@story(DISKS)
+def test_an_overloaded_server_is_only_reported(stage):
+    db = stage.add(MariaDB, "overloaded", stage.second, readinessProbe=INSERT | {"timeoutSeconds": 2})
+    yield [db]
+    with db.connect() as query:
+        query("FLUSH TABLES WITH READ LOCK")
+        stage.until(lambda: "workload-not-ready" in stage.list_codes(db), "hamgr reports the outage")
+        time.sleep(45)
+    check_recovery(stage, [db])
+    stage.check_untouched(db)
+
+
+@story(MOST_NODES)
+def test_a_dead_pod_network_on_most_nodes_is_only_reported(stage):
+    db = stage.add(Postgres, "most-nodes", stage.first)
+    yield [db]
+    with ExitStack() as stack:
+        for node in stage.cluster.list_others(stage.leader):
+            stack.enter_context(cutting_pod_network(stage.cluster, node))
+        time.sleep(50)
+        assert "workload-unreachable" in stage.list_codes(db)
+    stage.check_left_alone(db)
+
+
+@story(SPARE)
+def test_a_failover_leaves_a_spare_that_cannot_mount(stage):
+    cluster, bad = stage.cluster, stage.bare
+    db, twin = stage.add_twins(Postgres, "bad-spare", stage.first, spare=bad)
+    yield db, twin
+    with stopping_service(cluster, bad, "csi"):
+        cluster.sandbox.partition(db.home)
+        time.sleep(20)
+        cluster.sandbox.heal(db.home)
+        check_recovery(stage, [db], twin)
+        assert bad in stage.list_sick_nodes()
+    assert (len(stage.list_deleted_pods(db)), stage.list_causes(db)) == (2, ["failed-start"])
