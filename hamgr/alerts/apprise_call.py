@@ -1,7 +1,7 @@
 """A program that sends one chat message through Apprise. In hamgrd, Apprise's plugins would stay in memory for ever.
 
-It reads `{url, title, text, level, ca}` as JSON. If the message is not accepted, it prints why, without the URL's
-tokens, and exits with EX_TEMPFAIL if another attempt may work.
+It reads `{url, title, text, level, ca, addresses}` as JSON. If the message is not accepted, it prints why, without the
+URL's tokens, and exits with EX_TEMPFAIL if another attempt may work.
 """
 
 from __future__ import annotations
@@ -17,12 +17,13 @@ from urllib.parse import unquote
 
 import apprise
 
+from hamgr.lookups import remember_addresses, replace_resolver
 from hamgr.masking import Mask, hide_url_tokens
 from hamgr.nesting import load_json
 
 _TYPES = {"warning": apprise.NotifyType.WARNING, "error": apprise.NotifyType.FAILURE}
 # Apprise gives its reasons only to the log. 45009 and -1 are WeCom's "too many messages" and "busy".
-_PASSING = re.compile(r"connection error|error=(408|425|429|5\d\d|45009|-1)\b", re.IGNORECASE)
+_PASSING = re.compile(r"connection ?error|socket|error=(408|425|429|5\d\d|45009|-1)\b", re.IGNORECASE)
 
 
 def main() -> int:
@@ -35,6 +36,9 @@ def main() -> int:
         print("is not a valid URL of a service that Apprise knows")
         return os.EX_CONFIG
     _trust(order["ca"])
+    replace_resolver()
+    for host, addresses in order.get("addresses", {}).items():
+        remember_addresses(host, addresses)
     logger.setLevel(logging.DEBUG)
     logger.addHandler(log)
     kind = _TYPES.get(order["level"], apprise.NotifyType.INFO)

@@ -9,9 +9,12 @@ import ssl
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import lru_cache, partial
 from typing import Any
+from urllib.request import getproxies
 
 import urllib3
 from tenacity import RetryError, Retrying, retry_if_exception_type, wait_exponential
@@ -19,6 +22,7 @@ from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
 from hamgr import __version__
+from hamgr.lookups import find_addresses, recall_addresses
 from hamgr.masking import hide_url_tokens
 from hamgr.program import call_program
 
@@ -27,6 +31,9 @@ _COMPLAINT = 300  # characters of what a program says on standard error
 _ATTEMPT_S = 10.0
 _FAILED_FOR_NOW = frozenset((408, 425, 429))
 _APPRISE_START_S = 5.0
+_SHORT_LOOKUPS = {"RES_OPTIONS": "timeout:1 attempts:1"}
+_LOOKUP_PAUSE_S = 0.2
+_LOOKUP_FAILED = re.compile(r"name resolution|name or service not known|(not|unable to) resolve", re.IGNORECASE)
 # Without further parameters, with which the author of a cluster file could make Apprise read a local file.
 _CHAT = re.compile(
     r"https?://(hooks\.slack(-gov)?\.com/services/[\w/]+"
@@ -38,21 +45,40 @@ class NotDelivered(Exception):
     """An alert did not arrive; the message says why, without the secrets that a URL may hold."""
 
 
+class NotDeliveredYet(NotDelivered):
+    """An alert did not arrive, but a later attempt may work."""
+
+
 class _TryAgain(Exception):
     """The other side could not take it now."""
 
 
-def run(program: str, variables: Mapping[str, str], timeout_s: float) -> None:
-    """Run an alert program, which finds PATH and these variables in its environment alone. Raises NotDelivered."""
+def run(program: str, variables: Mapping[str, str], timeout_s: float, hurry_s: float = 0.0) -> None:
+    """Run an alert program, which finds PATH and these variables in its environment alone. Raises NotDelivered.
+
+    hurry_s: for so long, its lookups give up after a second, and it is run again at once if it says that one failed.
+    """
+    until = time.monotonic() + hurry_s
+    while time.monotonic() < until:
+        try:
+            return _run_once(program, {**variables, **_SHORT_LOOKUPS}, timeout_s)
+        except NotDelivered as error:
+            if not _LOOKUP_FAILED.search(str(error)):
+                raise
+        time.sleep(_LOOKUP_PAUSE_S)
+    return _run_once(program, variables, timeout_s)
+
+
+def _run_once(program: str, variables: Mapping[str, str], timeout_s: float) -> None:
     try:
         code, _, complaint = call_program(program, "", timeout_s, environment={**variables, "PATH": _PATH})
     except subprocess.TimeoutExpired:
-        raise NotDelivered(f"{program} timed out after {timeout_s:g} s and was killed") from None
+        raise NotDeliveredYet(f"{program} timed out after {timeout_s:g} s and was killed") from None
     except OSError as error:
         raise NotDelivered(f"{program} cannot be run: {error.strerror}") from None
     if code != 0:
         told = hide_url_tokens(" ".join(complaint.split()))[-_COMPLAINT:]
-        raise NotDelivered(f"{program} ended with {code}{f': {told}' if told else ''}")
+        raise NotDeliveredYet(f"{program} ended with {code}{f': {told}' if told else ''}")
 
 
 class Webhooks:
@@ -73,7 +99,8 @@ class Webhooks:
 
     def post_chat(self, url: str, message: Mapping[str, str], timeout_s: float, ca: str = "") -> None:
         """As `post`, in the format of the URL's service. message: as `format_chat` returns it."""
-        order, where = json.dumps({**message, "url": url, "ca": ca}), hide_url_tokens(url)
+        addresses = {host: recall_addresses(host)} if (host := _find_host(url)) else {}
+        order, where = json.dumps({**message, "url": url, "ca": ca, "addresses": addresses}), hide_url_tokens(url)
         self._repeat(partial(self._call_apprise, order, where), where, timeout_s)
 
     def _repeat(self, attempt: Callable[[float], None], where: str, timeout_s: float) -> None:
@@ -86,7 +113,7 @@ class Webhooks:
         try:
             attempts(attempt, min(timeout_s, _ATTEMPT_S))
         except RetryError as error:
-            raise NotDelivered(f"{where} {error.last_attempt.exception()}") from None
+            raise NotDeliveredYet(f"{where} {error.last_attempt.exception()}") from None
 
     def _call_apprise(self, order: str, where: str, timeout_s: float) -> None:
         arguments, limit_s = ("-P", "-m", "hamgr.alerts.apprise_call"), timeout_s + _APPRISE_START_S
@@ -102,12 +129,8 @@ class Webhooks:
             raise NotDelivered(f"{where} {why}")
 
     def _attempt(self, pool: urllib3.PoolManager, url: str, where: str, data: bytes, timeout_s: float) -> None:
-        headers = {"Content-Type": "application/json", "User-Agent": f"hamgr/{__version__}"}
-        timeout = urllib3.Timeout(total=timeout_s)
         try:
-            response = pool.request(
-                "POST", url, body=data, headers=headers, timeout=timeout, redirect=False, preload_content=False
-            )
+            response = _post(pool, url, data, timeout_s)
         except urllib3.exceptions.HTTPError as error:
             raise _TryAgain(_trouble(error, timeout_s)) from None
         response.close()  # what it says is not read: it could go on for ever
@@ -116,6 +139,50 @@ class Webhooks:
             raise _TryAgain(f"answered {response.status}")
         if not 200 <= response.status < 300:
             raise NotDelivered(f"{where} answered {response.status}")
+
+
+def _post(pools: urllib3.PoolManager, url: str, data: bytes, timeout_s: float) -> urllib3.BaseHTTPResponse:
+    """Post to the first of the host's addresses that accepts a connection. Raises _TryAgain, urllib3's HTTPError."""
+    target, host = urllib3.util.parse_url(url), _find_host(url)
+    try:
+        *others, last = find_addresses(host)
+    except (OSError, UnicodeError):
+        raise _TryAgain("cannot be reached: its name does not resolve") from None
+    authority = (target.host or "").rstrip(".")
+    if target.port not in (None, urllib3.connection.port_by_scheme.get(target.scheme or "")):
+        authority += f":{target.port}"
+    headers = {"Host": authority, "Content-Type": "application/json", "User-Agent": f"hamgr/{__version__}"}
+
+    def post_to(address: str) -> urllib3.BaseHTTPResponse:
+        pool = pools.connection_from_host(address, target.port, target.scheme, {"server_hostname": host})
+        timeout = urllib3.Timeout(total=timeout_s)
+        return pool.urlopen(
+            "POST", target.request_uri, data, headers, timeout=timeout, redirect=False, preload_content=False
+        )
+
+    for address in others:
+        with suppress(urllib3.exceptions.ConnectTimeoutError):  # which includes a refusal
+            return post_to(address)
+    return post_to(last)
+
+
+def _find_host(url: str) -> str:
+    """Return "" for an Apprise URL, which may have a token in the place of the host."""
+    with suppress(urllib3.exceptions.LocationParseError):
+        if (target := urllib3.util.parse_url(url)).scheme in ("http", "https"):
+            return (target.host or "").strip("[]")
+    return ""
+
+
+def look_up_ahead(url: str) -> None:
+    """Look up a webhook's name in the background, so that its addresses are known if all of DNS fails later."""
+
+    def look_up() -> None:
+        with suppress(OSError, UnicodeError):
+            find_addresses(host)
+
+    if (host := _find_host(url)) and not (is_chat(url) and "https" in getproxies()):
+        threading.Thread(target=look_up, name="name lookup", daemon=True).start()
 
 
 def is_chat(url: str) -> bool:

@@ -2,6 +2,7 @@
 
 So alerts reach a recipient in the order of the events, and one that hangs keeps nobody else from hearing. Neither
 queues nor processes grow: a recipient that does not keep up loses the oldest of what waits for it.
+Only a message on which a program has failed can be overtaken, because the program may fail on that message alone.
 """
 
 from __future__ import annotations
@@ -12,13 +13,14 @@ import time
 import traceback
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
 import structlog
 
-from hamgr.alerts.delivery import NotDelivered, Webhooks, is_chat, run
+from hamgr.alerts.delivery import NotDelivered, NotDeliveredYet, Webhooks, is_chat, look_up_ahead, run
 from hamgr.alerts.directories import Directories, NotAllowed
 from hamgr.alerts.message import CHAT_BYTES, TEST, Message, body, environment, format_chat, format_line, message_of
 from hamgr.api.events import Event
@@ -31,7 +33,7 @@ from hamgr.cib.options import ALERT
 from hamgr.cib.rules import Context, values
 from hamgr.masking import hide_url_tokens
 
-KEPT = 100
+KEPT = 1000
 """Messages that may wait for one recipient."""
 
 OUTCOMES = ("delivered", "failed", "dropped")
@@ -39,6 +41,9 @@ OUTCOMES = ("delivered", "failed", "dropped")
 
 _TOLD_FOR_S = 600.0  # for which an alert that did not arrive is worth a warning: the next one may come much later
 _GATHER_S = 3.0  # a chat message waits for further events: WeCom takes 20 messages a minute
+_RETRY_FOR_S = 180.0  # after the event; Kubernetes needs about 50 s to take a dead node's pods out of their Services
+_RERUN_PAUSES_S = 1.0, 30.0  # the shortest and the longest, before a program that has failed is run again
+_HURRY_S = 15.0
 _NOBODY = AlertRecipient("", "")
 
 log = structlog.get_logger(__name__)
@@ -54,11 +59,13 @@ class AlertSender:
         directories: Directories,
         now: Callable[[], float] = time.time,
         look_again_s: float = 30.0,
+        look_up_every_s: float | None = None,
     ) -> None:
         """node: whose hamgrd this is. now: seconds since the epoch. look_again_s: how often a missing program is looked
-        for."""
+        for. look_up_every_s: how often webhooks' names are looked up while nothing is sent; None: never."""
         self.cluster, self.node, self.directories, self.now = cluster, node, directories, now
-        self.look_again_s = look_again_s
+        self.look_again_s, self.look_up_every_s = look_again_s, look_up_every_s
+        self.is_retrying = True
         self._closing = threading.Event()
         self.webhooks = Webhooks(self._closing)
         self._counts: Counter[tuple[str, str]] = Counter()
@@ -117,7 +124,7 @@ class AlertSender:
     def is_idle(self) -> bool:
         """Whether every message so far was delivered or given up."""
         with self._lock:
-            return all(each.last is None or each.last.ended.is_set() for each in self._channels.values())
+            return not any(each.unfinished for each in self._channels.values())
 
     def troubles(self) -> Iterator[str]:
         """What keeps alerts from being delivered, or did so a moment ago, as sentences."""
@@ -128,7 +135,7 @@ class AlertSender:
 
     def close(self, patience_s: float) -> None:
         """Send what waits, for so many seconds at most."""
-        deadline = time.monotonic() + patience_s
+        deadline, self.is_retrying = time.monotonic() + patience_s, False
         with self._lock:
             channels = tuple(self._channels.values())
             self._channels.clear()
@@ -158,6 +165,7 @@ class _Settings:
     timeout_s: float
     timestamp_format: str
     params: Mapping[str, str]
+    has_own_timeout: bool
 
 
 @dataclass(slots=True)
@@ -168,6 +176,8 @@ class _Delivery:
     number: int
     result: tuple[str, str] = ("pending", "it is still queued or being sent")
     ended: threading.Event = field(default_factory=threading.Event)
+    queued_at: float = field(default_factory=time.monotonic)
+    first_run_at: float | None = None
 
 
 class _Channel:
@@ -176,11 +186,12 @@ class _Channel:
     def __init__(self, sender: AlertSender, alert: Alert, recipient: AlertRecipient) -> None:
         self.trouble = ""
         self.trouble_until = 0.0  # seconds since the epoch
-        self.last: _Delivery | None = None
+        self.unfinished = 0
         self._sender = sender
         self._alert = alert
         self._recipient = recipient
         self._waiting: deque[_Delivery] = deque()
+        self._to_rerun: list[_Delivery] = []
         self._changed = threading.Condition()
         self._ended = False
         self._thread = threading.Thread(target=self._serve, name=f"alert {alert.id}", daemon=True)
@@ -198,12 +209,12 @@ class _Channel:
     def enqueue(self, message: Message, number: int) -> _Delivery:
         """Queue a message, whatever the alert selects."""
         with self._changed:
-            if len(self._waiting) == KEPT:
+            if self._waiting and len(self._waiting) + len(self._to_rerun) >= KEPT:
                 self._finish([self._waiting.popleft()], "dropped", "too many messages were waiting")
-            self.last = _Delivery(message, number)
-            self._waiting.append(self.last)
+            self._waiting.append(delivery := _Delivery(message, number))
+            self.unfinished += 1
             self._changed.notify()
-            return self.last
+            return delivery
 
     def end(self) -> None:
         """Send what waits, then no more."""
@@ -221,17 +232,31 @@ class _Channel:
             waiting = self._next()
             if waiting is not None:
                 batch = [waiting]
-                if why := self._try(partial(self._deliver, batch)):
+                if why := self._try(partial(self._deliver_or_requeue, batch)):
                     self._finish(batch, "failed", why)
             elif self._ended:
                 return
             else:
-                self._try(self._look)  # somebody may have installed it
+                self._look_again()
+
+    def _look_again(self) -> None:
+        if self.trouble and self.trouble_until < inf:  # only a delivery ends the warning about a failed one
+            with suppress(NotAllowed):
+                self._look()
+        else:
+            self._try(self._look)  # somebody may have installed it
 
     def _next(self) -> _Delivery | None:
         """What waits longest; None: nothing does, and nothing more comes, or it is time to look for the program."""
         with self._changed:
-            patience_s = self._sender.look_again_s if self.trouble and self.trouble_until == inf else None
+            if self._to_rerun and not self._waiting:
+                shortest_s, longest_s = _RERUN_PAUSES_S
+                pause_s = min(max(shortest_s, time.monotonic() - self._to_rerun[-1].queued_at), longest_s)
+                self._changed.wait_for(lambda: self._waiting or not self._sender.is_retrying, pause_s)
+                self._waiting.extendleft(reversed(self._to_rerun))
+                self._to_rerun.clear()
+            is_missing = self.trouble and self.trouble_until == inf
+            patience_s = self._sender.look_again_s if is_missing else self._sender.look_up_every_s
             self._changed.wait_for(lambda: self._waiting or self._ended, patience_s)
             return self._waiting.popleft() if self._waiting else None
 
@@ -249,6 +274,8 @@ class _Channel:
             if outcome in OUTCOMES:
                 self._sender.count(self._alert.id, outcome)
             delivery.result = outcome, why
+            with self._changed:
+                self.unfinished -= 1
             delivery.ended.set()
 
     def _try(self, step: Callable[[], None]) -> str:
@@ -281,7 +308,9 @@ class _Channel:
         if not self._settings().enabled:
             return
         if self._alert.webhook:
-            self._sender.directories.url(self._alert.webhook)
+            url = self._sender.directories.url(self._alert.webhook)
+            if self._sender.look_up_every_s is not None:
+                look_up_ahead(url)
         else:
             self._sender.directories.program(self._alert.path)
 
@@ -296,7 +325,25 @@ class _Channel:
             timeout_s=timeout_ms / 1000,
             timestamp_format=meta["timestamp-format"],
             params=values(alert.params, context) | values(recipient.params, context),
+            has_own_timeout=any("timeout" in one for one in metas),
         )
+
+    def _deliver_or_requeue(self, batch: list[_Delivery]) -> None:
+        """As `_deliver`, but messages that get another attempt move from the batch back into the queue."""
+        try:
+            self._deliver(batch)
+        except NotDeliveredYet:
+            is_webhook = bool(self._alert.webhook)
+            if self._sender.is_retrying and not (is_webhook and self._settings().has_own_timeout):
+                oldest = time.monotonic() - _RETRY_FOR_S
+                again = [each for each in batch if each.queued_at > oldest and each.message.kind != TEST]
+                batch[:] = [each for each in batch if each not in again]
+                with self._changed:
+                    if is_webhook:
+                        self._waiting.extendleft(reversed(again))
+                    else:
+                        self._to_rerun += again
+            raise
 
     def _deliver(self, batch: list[_Delivery]) -> None:
         """Send the batch's one message. For a chat, add those that follow it. Raises NotAllowed, NotDelivered."""
@@ -331,5 +378,6 @@ class _Channel:
                 timestamp_format=settings.timestamp_format,
                 params=settings.params,
             )
-            run(program, variables, settings.timeout_s)
+            began = batch[0].first_run_at = batch[0].first_run_at or time.monotonic()
+            run(program, variables, settings.timeout_s, began + _HURRY_S - time.monotonic())
         self._finish(batch, "delivered")

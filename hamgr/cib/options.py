@@ -178,7 +178,7 @@ OPERATION = _table(
 
 ALERT = _table(
     Option("enabled", BOOLEAN, "true", ALERTS, "Whether the alert is sent; `false` on a recipient disables only that recipient."),
-    Option("timeout", DURATION, "30s", ALERTS, "Time limit per event for running the program or delivering to the webhook."),
+    Option("timeout", DURATION, "30s", ALERTS, "Time limit for one run of the program. If set for a webhook, it replaces the three minutes of retries."),
     Option("timestamp-format", TEXT, "%H:%M:%S.%06N", ALERTS, "The format of `CRM_alert_timestamp`, as for `date`."),
 )
 # fmt: on

@@ -16,6 +16,7 @@ from dataclasses import asdict
 from hamgr.api.machines import AGENT, AWS, CVM, STOPPED, TKE_NATIVE, MachineReport
 from hamgr.cloudfence.machine import CloudError, Machine, switch_off, switch_on
 from hamgr.cloudfence.parameters import PARAMETERS, SUMMARY, ParameterError, read_parameters, render_metadata
+from hamgr.lookups import replace_resolver
 
 _FAILED, _OFF = 1, 2
 _ERROR_LENGTH = 300
@@ -35,6 +36,7 @@ def main() -> int:
     if action == "metadata":
         print(render_metadata())
         return 0
+    replace_resolver()
     plugs = filter(None, plug.split(",")) if action == "monitor" else [plug]
     reports = [_report_action(each, params) for each in plugs]
     return _print_reports(reports) or (_OFF if action == "status" and reports[0].is_off else 0)

@@ -78,6 +78,7 @@ if TYPE_CHECKING:
 
 SYNC_TIMEOUT_S = 10.0
 ALERTS_PATIENCE_S = 3.0  # for what is still to be told when hamgrd ends
+_LOOK_UP_S = 300.0  # between lookups of the webhooks' names, whose addresses are kept for a loss of DNS
 _UNRENEWED_S = 12.0  # kubelets renew their Lease each 10 s
 _SPARING_FROM_S = 10.0  # of `times.api-stale`: with less, a member that probes seldom would soon count as blind
 
@@ -183,7 +184,7 @@ def _build(
             member.correct_boot_id(sight.read_boot_id(settings.node))
         each_round()
 
-    alerts = AlertSender(settings.cluster, settings.node, alert_directories(settings))
+    alerts = AlertSender(settings.cluster, settings.node, alert_directories(settings), look_up_every_s=_LOOK_UP_S)
     undo.append(lambda: alerts.close(ALERTS_PATIENCE_S))
     controller = _controller(settings, base, store, registry, sight, heartbeats, alerts, measures, notifier, alive)
     if heartbeats is not None:

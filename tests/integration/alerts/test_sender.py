@@ -6,16 +6,19 @@ import json
 import os
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from fixtures.waiting import wait_until
+from tenacity import stop_after_attempt
 
 from hamgr.alerts.directories import Directories
-from hamgr.alerts.sender import KEPT, AlertSender
+from hamgr.alerts.sender import AlertSender
 from hamgr.api.events import Event
 from hamgr.clusterfile.load import load_yaml
 
@@ -105,7 +108,7 @@ def test_who_is_told_what(desk: Desk) -> None:
 
 def test_one_that_hangs_is_killed_and_keeps_nobody_else(desk: Desk) -> None:
     desk.program("log.sh", WRITES)
-    desk.program("hang.sh", '#!/bin/sh\necho $$ > "$to/pid"\nsleep 1000 & wait\n')
+    desk.program("hang.sh", '#!/bin/sh\necho $$ >> "$to/pid"\nsleep 1000 & wait\n')
     desk.configure(
         "  - {id: hang, path: hang.sh, params: {to: DIRECTORY}, meta: {timeout: 500ms}}\n"
         "  - {id: log, path: log.sh, params: {to: DIRECTORY}, recipients: [log]}\n"
@@ -114,7 +117,8 @@ def test_one_that_hangs_is_killed_and_keeps_nobody_else(desk: Desk) -> None:
     wait_until(lambda: desk.arrived("log.1"))
     wait_until(lambda: "cannot deliver alert hang" in desk.troubles())
     assert "timed out after 0.5 s and was killed" in desk.troubles()
-    group = int((desk.directory / "pid").read_text())
+    desk.sender.close(30)  # or its next run would log into another test
+    group = int((desk.directory / "pid").read_text().split()[0])
     wait_until(lambda: not any(_is_alive(pid) for pid in (group,)))
 
 
@@ -126,12 +130,13 @@ def _is_alive(pid: int) -> bool:
     return True
 
 
-def test_who_does_not_keep_up_loses_the_oldest(desk: Desk) -> None:
+def test_who_does_not_keep_up_loses_the_oldest(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hamgr.alerts.sender.KEPT", 10)
     desk.program("wait.sh", WRITES + 'while ! [ -e "$to/go" ]; do sleep 0.05; done\n')
     desk.configure("  - {id: slow, path: wait.sh, params: {to: DIRECTORY}, recipients: [x]}\n")
     desk.sender.tell(lost())
     wait_until(lambda: desk.arrived("x.1"))
-    for _ in range(KEPT + 5):
+    for _ in range(15):
         desk.sender.tell(lost())
     assert desk.counted() == {("slow", "dropped"): 5}
     (desk.directory / "go").touch()
@@ -243,6 +248,65 @@ def test_a_webhook_that_refuses_hangs_or_is_gone_is_told_of_without_its_token(de
     desk.sender.tell(lost())
     wait_until(lambda: f"{hook.url} cannot be reached" in desk.troubles(), seen=desk.troubles)
     assert desk.counted() == {("chat", "failed"): 3}
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """The sender's time stands still until the test moves it. A webhook's round of attempts is short."""
+    made = SimpleNamespace(now=time.monotonic())
+    monkeypatch.setattr("hamgr.alerts.sender.time", SimpleNamespace(monotonic=lambda: made.now))
+    monkeypatch.setattr("hamgr.alerts.sender._RERUN_PAUSES_S", (0.02, 0.02))
+    monkeypatch.setattr("hamgr.alerts.delivery.stop_after_delay", lambda _: stop_after_attempt(1))
+    return made
+
+
+def fail_three_more_times(count):
+    before = count()
+    wait_until(lambda: count() >= before + 3)
+
+
+def test_a_webhook_that_fails_for_two_minutes_gets_every_alert_in_order(desk, hook, clock):
+    hook.answers = [503] * 100_000
+    desk.configure(f"  - {{id: chat, webhook: '{hook.url}'}}\n")
+    for number in range(150):
+        desk.sender.tell(lost(f"n{number}"))
+    clock.now += 125
+    fail_three_more_times(lambda: len(hook.posted))
+    assert "answered 503" in desk.troubles()
+    assert not desk.sender.is_idle
+    hook.answers = []
+    wait_until(lambda: desk.sender.is_idle)
+    assert (desk.counted(), desk.troubles()) == ({("chat", "delivered"): 150}, "")
+    assert [each["sequence"] for each in hook.posted[-150:]] == list(range(1, 151))
+
+
+def test_a_webhook_that_stays_down_is_given_up_after_three_minutes(desk, hook, clock):
+    hook.answers = [503] * 100_000
+    desk.configure(f"  - {{id: chat, webhook: '{hook.url}'}}\n")
+    desk.sender.tell(lost())
+    clock.now += 200
+    wait_until(lambda: desk.counted() == {("chat", "failed"): 1})
+
+
+def test_a_test_message_is_not_repeated(desk, clock):
+    desk.program("mail.sh", "#!/bin/sh\nexit 1\n")
+    desk.configure("  - {id: mail, path: mail.sh}\n")
+    assert [each.outcome for each in desk.sender.send_test("", "ann", 30)] == ["failed"]
+
+
+def test_a_program_that_fails_for_two_minutes_is_run_again_and_delays_no_other_event(desk, clock):
+    fails = '[ $CRM_alert_node = n2 ] || [ -e "$to/go" ] || { echo >> "$to/failures"; exit 1; }\n'
+    desk.program("mail.sh", WRITES.replace("\n", f"\n{fails}", 1))
+    (failures := desk.directory / "failures").touch()
+    desk.configure("  - {id: mail, path: mail.sh, params: {to: DIRECTORY}, meta: {timeout: 15s}, recipients: [x]}\n")
+    desk.sender.tell(lost("n1"))
+    desk.sender.tell(lost("n2"))
+    wait_until(lambda: desk.arrived("x.2"))
+    clock.now += 125
+    fail_three_more_times(lambda: failures.stat().st_size)
+    assert not desk.sender.is_idle
+    (desk.directory / "go").touch()
+    wait_until(lambda: desk.counted() == {("mail", "delivered"): 2})
 
 
 # --- the example -----------------------------------------------------------------------------------------------------
