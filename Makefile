@@ -196,6 +196,10 @@ bench-scheduler: setup ## compare the scheduler with crm_simulate: process time,
 bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
+.PHONY: bench-resets
+bench-resets: setup ## the resetter's idle cost, and its time for 5,000 connections among 100,000 (root; one minute)
+	@$(BIN)/python bench/resets.py $(BENCH_ARGS)
+
 .PHONY: bench-replication
 bench-replication: ## sysbench on a plain server, a stock pair and hamgr's pair, and a crash under load (root; about 20 minutes)
 	@tools/setup sysbench:sysbench

@@ -73,7 +73,8 @@ def main() -> None:
                 wait_for(lambda: has_bound_all(sandbox), "bound claims")
                 values.write_text(run_plugin(sandbox, "doctor", "--values"))
                 measure(sandbox, "before the install", options)
-                install_chart(sandbox, f"--values={values}", "--wait")
+                # The fake nodes would never start a DaemonSet's pods.
+                install_chart(sandbox, f"--values={values}", "--set=resetConnections=false", "--wait")
                 measure(sandbox, "after the install", options)
         finally:
             sandbox.down()

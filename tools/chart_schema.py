@@ -218,6 +218,7 @@ VALUES = {
     "protectAllNamespaces": flag("Lets `hamgr protect` work in every namespace."),
     "protectOnly": flag("Gives hamgrd only the rights of `hamgr protect`."),
     "readSecrets": plain("With protectOnly: whether hamgrd may check the Secrets of protected workloads."),
+    "resetConnections": plain("Adds a DaemonSet that ends the connections to fenced pods.", examples=[True, False]),
     "powerFence": scalar("A cloud role's ARN or secret/NAME, with which hamgr stops a machine whose detach hangs."),
     "fencing": mapping("Fencing. A cluster file overrides each key.", _FENCING),
     "options": mapping(

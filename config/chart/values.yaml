@@ -22,6 +22,10 @@ protectOnly: false
 # With protectOnly, false keeps hamgrd from reading Secrets in `namespaces`. It then cannot warn that a replacement lacks one.
 readSecrets: true
 
+# Ends the TCP connections to a pod that hamgr has fenced, so that clients without timeouts reconnect (docs/clients.md).
+# Adds a DaemonSet that runs as root on the host's network, with only the capabilities NET_ADMIN and NET_RAW.
+resetConnections: false
+
 # On TKE and EKS: lets hamgr stop the machine of a silent node whose detach hangs, and start it again (docs/clouds.md).
 # Either a role's ARN, or secret/NAME for a Secret in hamgr's namespace with access_key and secret_key. Empty: off.
 # A stop can erase the machine's local disks, and its node group may replace it.

@@ -59,6 +59,23 @@ class Outage:
 
 
 @dataclass(frozen=True, slots=True)
+class Resets:
+    """The connections to an incident's fenced pods.
+
+    count: how many were reset, between `first` and `last`, which are empty if none was. unanswered: those whose client
+    could not be reached. missed_nodes: where no resetter worked. missed_pods: those for which no reset was ordered,
+    because no port was known or the address was in use again.
+    """
+
+    count: int
+    first: str = ""
+    last: str = ""
+    unanswered: int = 0
+    missed_nodes: tuple[str, ...] = ()
+    missed_pods: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Incident:
     """One disturbance. id: the number of the event that it began with. ordered: somebody asked for it, and
     nothing has failed.
@@ -80,6 +97,8 @@ class Incident:
     over: bool
     unwatched: bool = False
     unmeasured: bool = False  # its events were written by a release that recorded no outages
+    clients_may_hang: bool = False  # a server was lost or fenced, and not all connections are known to be reset
+    resets: Resets | None = None  # None: no reset is on record
 
     @property
     def took_s(self) -> float:

@@ -12,7 +12,9 @@ from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLO
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.incident import seconds as seconds
 from hamgr.api.incident import text_of as text_of
+from hamgr.api.incident_resets import add_resets
 from hamgr.api.promotion_verdict import Numbered, judge_promotions
+from hamgr.api.resets import CONNECTIONS_RESET
 from hamgr.api.status import CLIENTS, DISK, FenceStatus, some_of
 from hamgr.api.workload_outages import find_last_service, list_workload_outages
 
@@ -135,7 +137,11 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     stories = _stories(events, fences)
     overlaps = [event for _, event in events if event.code == TWO_SERVERS]
     told = ((story, _told(story, first, readings)) for story in stories if (first := story.first) is not None)
-    return tuple(_doubt_overlapped_data(incident, story, overlaps) for story, incident in told)
+    resets = [event for _, event in events if event.code == CONNECTIONS_RESET]
+    return tuple(
+        add_resets(_doubt_overlapped_data(incident, story, overlaps), story.fences, story.lost, resets)
+        for story, incident in told
+    )
 
 
 # --- which events belong together --------------------------------------------------------------------------------

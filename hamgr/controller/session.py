@@ -53,6 +53,7 @@ from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
+from hamgr.controller.upkeep.resets import ResetOrders
 from hamgr.executor.operations import Op
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
@@ -185,6 +186,10 @@ class LeaderSession:
                     deps.alerts, notified, lambda: self._reporter.published if leadership.valid() else None, deps.clock
                 )
             )
+        self._reset_orders: ResetOrders | None = None
+        if settings.reset_connections and kube is not None and deps.cache is not None:
+            self._reset_orders = ResetOrders(kube, deps.cache, parts)
+            self._background.chores.append(self._reset_orders)
         handlers = RequestHandlers(
             parts,
             self._leader,
@@ -382,6 +387,8 @@ class LeaderSession:
             lease.note_lost(lost)
             lost = [node for node in lost if not lease.is_release_ahead(node)]
         self._background.attachers.note_lost(lost)
+        if self._reset_orders is not None:
+            self._reset_orders.advance(self._leader.fences.records)
         for chore in self._background.chores:
             while chore.news:
                 self._parts.recorder.emit(*chore.news.popleft(), level="warning")

@@ -39,3 +39,4 @@ class ControllerSettings:
     account: str = ""  # hamgrd's ServiceAccount, as NAME/UID
     status_refresh_s: float = REFRESH_S
     presets: Presets = field(default_factory=Presets)  # for what the cluster file does not set
+    reset_connections: bool = False

@@ -309,6 +309,8 @@ class Settings(DaemonSection):
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
     power_fence: PowerFenceSection = Field(default_factory=PowerFenceSection)
+    reset_connections: bool = False
+    """Whether the leader has connections to fenced pods reset. The chart's value `resetConnections` sets it."""
     alerts: AlertsSection = Field(default_factory=AlertsSection)
     executor: ExecutorSection = Field(default_factory=ExecutorSection)
     workers: Annotated[int, Field(ge=1, le=256)] = 32

@@ -421,6 +421,7 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
         config_map=settings.configuration.from_config_map or "",
         power_fence=presets.power_fence,
         presets=presets,
+        reset_connections=settings.reset_connections,
     )
 
 

@@ -20,6 +20,11 @@ NEVER_SUGGESTED = "kube-system"
 """Whoever may create pods and read Secrets there controls the cluster."""
 _NEW_INSTALL = {"profile": LIGHT, "protectOnly": True}
 _LEASE_PREFIX = "external-attacher-leader-"
+_ABOUT_RESETS = (
+    "Ends the connections to a fenced pod; otherwise clients without timeouts hang after a failover. Adds a DaemonSet "
+    "that runs as root on the host's network, with only NET_ADMIN and NET_RAW. Where Pod Security is enforced, hamgr's "
+    "namespace needs the level privileged (docs/clients.md)."
+)
 
 
 class Value(NamedTuple):
@@ -55,6 +60,7 @@ def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | 
             "true grants only the rights of `protect`. `adopt` and `replicate` need false.",
         ),
         Value("namespaces", namespaces or ([] if installed else ["default"]), about_namespaces),
+        Value("resetConnections", True, _ABOUT_RESETS),
         *(
             Value(each.key, present[each.key], "As installed.") if present.get(each.key) else each
             for each in (*_suggest_for_attacher(kube, drivers), _suggest_power_fence(drivers))

@@ -35,7 +35,7 @@ OWN_ETCD = {"etcd": {"members": 0, "endpoints": ["https://etcd-1.example.com:237
 THREE = {"etcd": {"image": "example/etcd:v3.6.5"}}
 MONITORED = {"monitoring": {"enabled": True, "dashboard": True, "labels": {"release": "prometheus"}}}
 WHOLE = {**THREE, **MONITORED, "namespaces": ["shop", "books"], "admissionPolicies": True, "snapshots": True}
-WHOLE |= {"replaceAttacher": True, "image": {"architectures": ["amd64"]}}
+WHOLE |= {"replaceAttacher": True, "resetConnections": True, "image": {"architectures": ["amd64"]}}
 PROTECT_ONLY = {"profile": "light", "protectOnly": True}
 OPERATORS = "monitoring.coreos.com/v1"  # the Prometheus operator's, of which Kubernetes has no schemas
 

@@ -19,6 +19,7 @@
 {{- $params := ternary (dict "credentials_path" "/etc/hamgr-power-fence") dict (eq . "secret") }}
 {{- $_ := set $own "power-fence" (dict "enabled" true "params" $params) }}
 {{- end }}
+{{- if .Values.resetConnections }}{{ $_ := set $own "reset-connections" true }}{{ end }}
 {{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
 {{- $settings := mergeOverwrite $own ($values.settings | default dict) }}
 {{- if and (or $values.caSecret $values.alertPrograms) (kindIs "slice" (dig "alerts" "directories" "" $settings)) }}

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from hamgr.api.causes import list_warnings
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.short_ids import shorten_ids
-from hamgr.api.status import StatusDoc
+from hamgr.api.status import StatusDoc, some_of
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time, span, time_of_day
 
@@ -99,8 +99,32 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
     yield "outage", outages or [f"none: no {subject} was interrupted"]
     if spent := list(_describe_spent(incident)):
         yield "spent", spent
+    if incident.resets or incident.clients_may_hang:
+        yield "clients", list(_describe_clients(incident, zone))
     yield "data", [incident.data]
     yield "next", what_next(incident, doc)
+
+
+def _describe_clients(incident: Incident, zone: tzinfo | None) -> Iterator[str]:
+    scope = "The outage is the server's."
+    if (resets := incident.resets) is None:
+        yield (
+            f"{scope} No reset of connections is recorded, so clients without timeouts may still hang: restart them. "
+            "To prevent that, set the chart's value resetConnections, or give them timeouts (docs/clients.md)."
+        )
+        return
+    if resets.count:
+        first, last = time_of_day(resets.first, zone), time_of_day(resets.last, zone)
+        when = f"at {first}" if first == last else f"from {first} to {last}"
+        yield f"{scope} hamgr reset {resets.count} connection{'s' * (resets.count != 1)} {when}."
+    else:
+        yield f"{scope} hamgr reset no connection."
+    gaps = [f"{resets.unanswered} did not answer the reset"] if resets.unanswered else []
+    gaps += [f"no resetter worked on {some_of(resets.missed_nodes)}"] if resets.missed_nodes else []
+    if resets.missed_pods:
+        gaps.append(f"{some_of(resets.missed_pods)} had no known port, or its address was in use again")
+    if gaps:
+        yield f"Clients without timeouts may still hang: {'; '.join(gaps)}. Restart them (docs/clients.md)."
 
 
 def _describe_spent(incident: Incident) -> Iterator[str]:

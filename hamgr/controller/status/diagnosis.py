@@ -35,6 +35,7 @@ from hamgr.doctor.checks import (
 from hamgr.doctor.facts import Facts, take_survey
 from hamgr.doctor.protected import check_labels, find_unprotected, list_unprotected
 from hamgr.doctor.rehearsal import Rehearsal
+from hamgr.doctor.resets import check_resetters
 from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
@@ -42,6 +43,7 @@ from hamgr.executor.operations import Op
 from hamgr.executor.sets import CHECK_SINGLE
 from hamgr.kube.errors import Conflict
 from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import NODE
 from hamgr.protection.catalog import Catalog
 
 _MOST_CANDIDATES = 200  # bounds the leader's work, and the size of its answer in the store
@@ -69,6 +71,8 @@ class Doctor:
         results = run_checks(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
         dry_runs = (*self._check_starts(facts, servers.append), *self._rehearse_all(kube, facts))
         results = _add_dry_runs(results, dry_runs, needs.workload(facts) or self._explain_backlog(facts))
+        if self.parts.settings.reset_connections:
+            results += check_resetters(kube, self.parts.settings.namespace, facts.cache.list(NODE))
         if catalog is not None:
             candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
             refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}

@@ -1,0 +1,196 @@
+"""Orders the resetters to end the connections to fenced pods, and records what they report. Nothing waits for this."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import asdict, dataclass, replace
+from typing import Any, NamedTuple
+
+from hamgr.api.resets import CONNECTIONS_RESET, ORDERS, REPORTS, Order, Tally, encode, read_reports
+from hamgr.cluster.isolation import find_isolated
+from hamgr.controller.chore import Chore
+from hamgr.controller.parts import Parts
+from hamgr.fencer.records import FenceRecord, Outcome, Phase
+from hamgr.kube.cache import Cache
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import (
+    CONFIG_MAP,
+    LABEL_READS,
+    LABEL_ROLE,
+    LABEL_SERVES,
+    NODE,
+    POD,
+    SERVICE,
+    Obj,
+    instance_of,
+    is_instance,
+    labels_of,
+    listed_in,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from hamgr.kube.pods import addresses_of, has_ended, is_removed_by_force, node_of
+from hamgr.kube.resetters import find_gaps
+
+_LASTS_S = 60.0  # clients keep connecting until kube-proxy and their DNS caches have dropped the address
+_BUSY_FOR_S = 20.0
+_AWAIT_S, _BUSY_S, _CALM_S, _IDLE_S = 0.05, 0.5, 2.0, 600.0
+_STALE_S = 3.0
+_FIRST_EVENT_AFTER_S = 2.0
+_EVENT_EVERY_S = 2.0
+_ROUTING_LABELS = (LABEL_ROLE, LABEL_READS, LABEL_SERVES)  # a fence removes them before it deletes the pod
+
+
+class _Suspect(NamedTuple):
+    """A pod that a fence is about. is_stopped: the fence has ended it gracefully."""
+
+    namespace: str
+    name: str
+    fence: str
+    is_stopped: bool = False
+
+
+@dataclass(slots=True)
+class _Taken:
+    pod: Obj
+    fence: str
+    since: float
+    order: Order | None = None
+    is_reused: bool = False
+    told: Tally | None = None
+    told_at: float = 0.0
+
+
+class ResetOrders(Chore):
+    """`advance` belongs to the control thread. A new leader finds the same pods in the fences and its own cache."""
+
+    pause_s = _BUSY_S
+
+    def __init__(self, kube: Kube, cache: Cache, parts: Parts, clock: Callable[[], float] = time.monotonic) -> None:
+        super().__init__()
+        self._kube, self._cache, self._parts, self._clock = kube, cache, parts, clock
+        self._orders_path = CONFIG_MAP.path(ORDERS, parts.settings.namespace)
+        self._reports_path = CONFIG_MAP.path(REPORTS, parts.settings.namespace)
+        self._suspects: Mapping[str, _Suspect] = {}  # by UID, as the next
+        self._taken: dict[str, _Taken] = {}
+        self._written: set[str] | None = None
+        self._events: deque[tuple[str, dict[str, Any]]] = deque()
+
+    def advance(self, fences: Iterable[FenceRecord]) -> None:
+        suspects = dict((*self._list_isolated(), *_list_fenced(fences, self._parts.now())))
+        if suspects != self._suspects:
+            self._suspects = suspects
+            self.wake()
+        while self._events:
+            text, data = self._events.popleft()
+            self._parts.recorder.emit(CONNECTIONS_RESET, text, **data)
+
+    def _list_isolated(self) -> Iterator[tuple[str, _Suspect]]:
+        """While a guard holds the fence, a set's agent deletes the lost primary itself."""
+        isolated = find_isolated(self._parts.cluster_state.records)
+        for pod in self._cache.list_departed(POD) if isolated else ():
+            if is_instance(pod, self._parts.cluster_name) and (instance_of(pod), node_of(pod)) in isolated:
+                yield uid_of(pod), _Suspect(namespace_of(pod), name_of(pod), "")
+
+    def run_once(self) -> None:
+        self.pause_s, suspects = _BUSY_S, self._suspects
+        for uid in suspects.keys() - self._taken.keys():
+            if taken := self._find_taken(uid, suspects[uid]):
+                self._taken[uid] = taken
+        now = self._clock()
+        recent = {uid: each for uid, each in self._taken.items() if now - each.since < _LASTS_S}
+        self._taken = {uid: each for uid, each in self._taken.items() if uid in recent or uid in suspects}
+        self._write_orders(recent)
+        if recent:
+            self._read_reports(recent)
+            self.pause_s = _BUSY_S if any(now - each.since < _BUSY_FOR_S for each in recent.values()) else _CALM_S
+        elif suspects.keys() - self._taken.keys():
+            self.pause_s = _AWAIT_S
+        else:
+            self._forget_deleted_nodes()
+            self.pause_s = _IDLE_S
+
+    def _find_taken(self, uid: str, suspect: _Suspect) -> _Taken | None:
+        """Return the pod once it is gone, unless it has shut down by itself."""
+        pod, gone_for_s = self._cache.get(POD, suspect.name, suspect.namespace), 0.0
+        if pod is None or uid_of(pod) != uid:
+            pod = self._cache.last_seen(POD, suspect.name, suspect.namespace)
+            departure = self._cache.departure(POD, suspect.name, suspect.namespace)
+            if pod is None or departure is None or uid_of(pod) != uid:
+                return None
+            gone_for_s = departure.gone_for_s
+        elif not (is_removed_by_force(pod) or suspect.is_stopped):
+            return None
+        if not addresses_of(pod) or (has_ended(pod) and not suspect.is_stopped):
+            gone_for_s = _LASTS_S  # nothing to order
+        return _Taken(pod, suspect.fence, self._clock() - gone_for_s)
+
+    def _write_orders(self, recent: Mapping[str, _Taken]) -> None:
+        if self._written is None:
+            self._written = set(self._kube.get(self._orders_path).get("data") or {})
+        namespaces = {namespace_of(each.pod) for each in recent.values() if each.order is None}
+        services = {name: self._kube.list(SERVICE.collection(name)).items for name in namespaces}
+        orders: dict[str, str | None] = {}
+        for uid, taken in recent.items():
+            pod, is_first = taken.pod, taken.order is None
+            if taken.order is None:
+                name, ports = f"{namespace_of(pod)}/{name_of(pod)}", _list_ports(pod, services[namespace_of(pod)])
+                taken.order = Order(name, tuple(addresses_of(pod)), ports)
+            taken.is_reused = taken.is_reused or self._cache.census.is_address_reused(pod, taken.order.ports)
+            if not taken.is_reused and self._cache.staleness_s(POD) < _STALE_S:
+                orders[uid] = encode(replace(taken.order, checked=repr(self._parts.now()), is_first=is_first))
+        if patch := dict.fromkeys(self._written) | orders:
+            self._written |= orders.keys()  # a request that fails may still take effect
+            self._kube.patch_merge(self._orders_path, {"data": patch})
+            self._written = set(orders)
+
+    def _read_reports(self, recent: Mapping[str, _Taken]) -> None:
+        reports, now = read_reports(self._kube.get(self._reports_path)), self._clock()
+        gaps: Mapping[str, str] | None = None
+        for uid, taken in recent.items():
+            tally = sum((each.tallies.get(uid, Tally()) for each in reports.values()), Tally())
+            is_early = tally == Tally() and now - taken.since < _FIRST_EVENT_AFTER_S
+            if taken.told and (tally.reset + tally.unanswered <= taken.told.reset + taken.told.unanswered):
+                continue
+            if is_early or (taken.told and now - taken.told_at < _EVENT_EVERY_S) or taken.order is None:
+                continue
+            if gaps is None:
+                gaps = find_gaps(self._kube, self._parts.settings.namespace, self._cache.list(NODE), reports)
+            taken.told, taken.told_at = tally, now
+            node, pod = node_of(taken.pod), taken.order.pod
+            data = {"node": node, "pod": pod, "uid": uid, "fence": taken.fence, **asdict(tally)}
+            data |= {"taken_at": self._parts.now() - (now - taken.since), "gaps": sorted(gaps.keys() - {node})[:20]}
+            data |= {"is_skipped": not taken.order.ports or (taken.is_reused and not tally.reset)}
+            self._events.append((f"connections to pod {pod} that were reset: {tally.reset}", data))
+            self._parts.wake()
+
+    def _forget_deleted_nodes(self) -> None:
+        reported = self._kube.get(self._reports_path).get("data") or {}
+        gone = [node for node in reported if self._cache.get(NODE, node) is None]
+        if gone and self._cache.staleness_s(NODE) < _STALE_S:
+            self._kube.patch_merge(self._reports_path, {"data": dict.fromkeys(gone)})
+
+
+def _list_fenced(fences: Iterable[FenceRecord], now: float) -> Iterator[tuple[str, _Suspect]]:
+    for record in fences:
+        is_recent = record.outcome is Outcome.PENDING or now - record.ended_at < _LASTS_S
+        stopped = {proof.subject for proof in record.proofs if proof.kind == "stopped"}
+        deletes = any(step.phase == Phase.DELETE for step in record.steps) if is_recent else False
+        for pod in record.pods if is_recent else ():
+            if deletes or str(pod) in stopped:
+                yield pod.uid, _Suspect(pod.namespace, pod.name, record.id, str(pod) in stopped)
+
+
+def _list_ports(pod: Obj, services: Iterable[Obj]) -> tuple[int, ...]:
+    """Return the TCP ports that the pod declares, or to which a Service leads."""
+    containers = (*listed_in(pod["spec"], "containers"), *listed_in(pod["spec"], "initContainers"))
+    ports = [(port, port.get("containerPort")) for each in containers for port in listed_in(each, "ports")]
+    for spec in (each.get("spec") or {} for each in services):
+        selector = {key: value for key, value in (spec.get("selector") or {}).items() if key not in _ROUTING_LABELS}
+        if selector and selector.items() <= labels_of(pod).items():
+            ports += [(port, port.get("targetPort") or port.get("port")) for port in listed_in(spec, "ports")]
+    numbers = {number for port, number in ports if port.get("protocol", "TCP") == "TCP" and isinstance(number, int)}
+    return tuple(sorted(numbers))

@@ -1,0 +1,26 @@
+"""On which nodes the DaemonSet of `resetConnections` works."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from hamgr.api.resets import RESETTERS, Report
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import POD, Obj, name_of
+from hamgr.kube.pods import is_ready, node_of
+
+
+def find_gaps(kube: Kube, namespace: str, nodes: Iterable[Obj], reports: Mapping[str, Report]) -> dict[str, str]:
+    """Return the nodes whose connections may not be reset, each with the reason. Raises KubeError."""
+    pods = kube.list(POD.collection(namespace), label_selector=RESETTERS).items
+    running = {node_of(pod) for pod in pods if is_ready(pod)}
+    gaps = {}
+    for node in map(name_of, nodes):
+        if node not in running:
+            gaps[node] = (
+                f"no resetter is ready there (see `kubectl -n {namespace} describe daemonset -l {RESETTERS}`; Pod "
+                "Security must allow the level privileged)"
+            )
+        elif problem := reports.get(node, Report("the resetter has not reported yet")).problem:
+            gaps[node] = problem
+    return gaps

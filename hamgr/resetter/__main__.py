@@ -1,0 +1,84 @@
+"""The program of the chart's DaemonSet: watches the orders, follows them, and reports."""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import sys
+import time
+
+from hamgr import __version__
+from hamgr.api.resets import ORDERS, REPORTS, Order, Report, encode, read_orders
+from hamgr.kube.errors import KubeError
+from hamgr.kube.small_client import ConfigMapClient
+from hamgr.resetter.follower import Follower
+from hamgr.resetter.reset import find_problem
+
+_WINDOW_S = 120
+_WINDOW_WITH_PROBLEM_S = 10  # kube-proxy may not have started yet
+_RETRY_S = 1.0
+
+
+class Resetter:
+    def __init__(self, client: ConfigMapClient, node: str) -> None:
+        self._client, self._node = client, node
+        self._follower = Follower(self._fetch_orders)
+        self._problem = ""
+        self._reported: Report | None = None
+
+    def watch_once(self) -> None:
+        """Follow the orders until the API server ends the watch. Raises KubeError."""
+        found = self._client.get(ORDERS)
+        self._problem, self._reported = find_problem(), None
+        self._follow(read_orders(found), is_news=False)
+        window_s = _WINDOW_WITH_PROBLEM_S if self._problem else _WINDOW_S
+        for changed in self._client.watch(ORDERS, found["metadata"]["resourceVersion"], window_s):
+            self._follow(read_orders(changed), is_news=True)
+
+    def _fetch_orders(self) -> dict[str, Order]:
+        return read_orders(self._client.get(ORDERS))
+
+    def _follow(self, orders: dict[str, Order], *, is_news: bool) -> None:
+        try:
+            self._follower.follow(orders, is_news=is_news)
+        except OSError as error:
+            self._problem = find_problem() or f"the last reset failed: {error}"
+        if (report := Report(self._problem, dict(self._follower.tallies))) != self._reported:
+            self._client.set_key(REPORTS, self._node, encode(report))
+            self._reported = report
+            if orders or self._problem:
+                counts = (
+                    f"{orders[uid].pod}: {each.reset} reset, {each.unanswered} unanswered"
+                    for uid, each in report.tallies.items()
+                    if uid in orders
+                )
+                _log("; ".join(filter(None, (self._problem, *counts))) or "no connection to reset")
+
+
+def _log(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
+
+
+def main() -> int:
+    try:
+        node, client = os.environ["HAMGR_NODE"], ConfigMapClient.in_pod(os.environ["HAMGR_NAMESPACE"])
+    except KeyError as error:
+        _log(f"the resetter runs only in the chart's DaemonSet: ${error.args[0]} is not set")
+        return 2
+    for number in (signal.SIGTERM, signal.SIGINT):  # process 1 has no default handlers
+        signal.signal(number, lambda *_: sys.exit(0))
+    _log(f"the resetter of hamgr {__version__} watches the ConfigMap {ORDERS} on {node}")
+    resetter, last_error = Resetter(client, node), ""
+    while True:
+        try:
+            resetter.watch_once()
+            last_error = ""
+        except KubeError as error:
+            if str(error) != last_error:
+                _log(last_error := str(error))
+            time.sleep(_RETRY_S * random.uniform(0.5, 1.5))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,220 @@
+"""The leader orders resets only for pods that it has taken away, and reports what came of them."""
+
+from dataclasses import replace
+
+import pytest
+from fixtures.protected_world import READY, ProtectedWorld
+
+from hamgr.api.incidents import incidents
+from hamgr.api.resets import CONNECTIONS_RESET, ORDERS, REPORTS, Report, Tally, encode, read_orders, read_reports
+from hamgr.api.status import StatusDoc
+from hamgr.cli.render.incident import answers
+from hamgr.controller.upkeep import resets
+from hamgr.doctor.resets import check_resetters
+from hamgr.fencer.records import Outcome, Phase, Proof
+from hamgr.fencer.status_view import as_status
+from hamgr.kube.gateway import Listing
+from hamgr.kube.objects import NODE, POD, uid_of
+
+ADDRESSES = {"podIP": "10.1.0.2", "podIPs": [{"ip": "10.1.0.2"}, {"ip": "fd01::2"}]}
+CONTAINERS = [{"name": "db", "ports": [{"containerPort": 3306}, {"containerPort": 53, "protocol": "UDP"}]}]
+ENDED = {"phase": "Succeeded", "containerStatuses": [{"name": "db", "state": {"terminated": {"exitCode": 0}}}]}
+
+
+class Api:
+    def __init__(self):
+        self.maps = {ORDERS: {}, REPORTS: {node: encode(Report()) for node in ("n1", "n2", "n3")}}
+        pods = [{"metadata": {}, "spec": {"nodeName": node}, "status": READY} for node in ("n1", "n2", "n3")]
+        self.lists = {"pods": pods, "services": []}
+
+    def get(self, path):
+        return {"data": dict(self.maps[path.rpartition("/")[2]])}
+
+    def list(self, path, **_selectors):
+        return Listing(self.lists[path.rpartition("/")[2]], "1")
+
+    def patch_merge(self, path, body):
+        name = path.rpartition("/")[2]
+        self.maps[name] = {key: value for key, value in (self.maps[name] | body["data"]).items() if value}
+
+
+class World(ProtectedWorld):
+    def __init__(self, **spec):
+        super().__init__()
+        self.api = Api()
+        self.protect("db", "n2")
+        self.kube.change(POD, "db-1", status=ADDRESSES, spec={"containers": CONTAINERS, **spec})
+        self.uid = uid_of(self.kube.find(POD, "db-1"))
+        self.pass_time()
+        self.start_chore()
+
+    def start_chore(self):
+        self.chore = resets.ResetOrders(self.api, self.kube, self.parts, lambda: self.time)
+
+    def fence(self, **fields):
+        self.crash("n2")
+        self.pass_time(15)
+        (record,) = self.fencer.running.values()
+        self.report_fence(record, **({"phase": Phase.DELETE} | fields))
+
+    def take_away(self):
+        self.fence()
+        self.kube.remove(POD, "db-1")
+
+    def list_orders(self, after_s=0.5):
+        self.time += after_s
+        self.chore.advance(self.leader.fences.records)
+        self.chore.run_once()
+        self.chore.advance(self.leader.fences.records)
+        return list(read_orders({"data": self.api.maps[ORDERS]}).values())
+
+    def add_other(self, address, **spec):
+        status = {"podIPs": [{"ip": address}]}
+        self.kube.put(POD, {"metadata": {"name": "other", "namespace": "else"}, "spec": spec, "status": status})
+
+    def report(self, node, tally):
+        self.api.maps[REPORTS][node] = encode(Report("", {self.uid: tally}))
+
+    def describe_clients(self):
+        (incident,) = incidents(enumerate(self.events), [as_status(each) for each in self.leader.fences.records])
+        return " ".join(dict(answers(incident, StatusDoc("test")))["clients"])
+
+
+def test_a_fenced_pod_is_ordered_once_it_is_deleted_and_for_a_minute():
+    world = World()
+    world.fence()
+    assert world.list_orders() == []
+    world.kube.remove(POD, "db-1")
+    (first,), (second,) = world.list_orders(), world.list_orders()
+    assert (first.pod, first.addresses, first.ports) == ("default/db-1", ("10.1.0.2", "fd01::2"), (3306,))
+    assert (first.is_first, second.is_first, first.checked != second.checked) == (True, False, True)
+    assert world.list_orders(60) == world.list_orders() == []
+
+
+def test_a_cut_shorter_than_the_wait_orders_nothing():
+    world = World()
+    world.silent["n2"] = world.time
+    world.pass_time(1)
+    assert world.list_orders() == []
+    del world.silent["n2"]
+    world.pass_time(15)
+    assert world.list_orders() == []
+
+
+@pytest.mark.parametrize("is_fencing", [False, True])
+def test_a_clean_shutdown_orders_nothing(is_fencing):
+    world = World()
+    if is_fencing:
+        world.fence()
+    terminating = {"deletionTimestamp": "2027-01-01T00:00:00Z", "deletionGracePeriodSeconds": 30}
+    world.kube.change(POD, "db-1", metadata=terminating)
+    assert world.list_orders() == []
+    world.kube.change(POD, "db-1", status=ENDED)
+    world.kube.remove(POD, "db-1")
+    assert world.list_orders() == []
+
+
+def test_a_pod_that_a_fence_has_stopped_is_ordered_only_after_the_proof():
+    world = World()
+    world.fence(phase=Phase.STOP)
+    assert world.list_orders() == []
+    world.kube.change(POD, "db-1", status=ENDED)
+    (record,) = world.leader.fences.records
+    proofs = (Proof("stopped", "default/db-1", "ended"),)
+    world.chore.advance([replace(record, proofs=proofs, outcome=Outcome.SUCCEEDED, ended_at=world.parts.now())])
+    world.chore.run_once()
+    assert list(world.api.maps[ORDERS]) == [world.uid]
+
+
+def test_a_primary_that_its_agent_deleted_under_a_held_fence_is_ordered(monkeypatch):
+    world = World()
+    labels = {"hamgr.io/cluster": world.parts.cluster_name, "hamgr.io/resource": "db", "hamgr.io/instance": "0"}
+    world.kube.change(POD, "db-1", metadata={"labels": labels})
+    world.kube.remove(POD, "db-1")
+    assert world.list_orders() == []
+    monkeypatch.setattr(resets, "find_isolated", lambda _records: {("db:0", "n2")})
+    assert [each.pod for each in world.list_orders()] == ["default/db-1"]
+
+
+@pytest.mark.parametrize("address", ["10.1.0.2", "fd01::2"])
+def test_an_order_ends_for_good_when_another_pod_receives_an_address(address):
+    world = World()
+    world.take_away()
+    assert world.list_orders()
+    world.add_other(address)
+    assert world.list_orders() == []
+    world.add_other("10.9.9.9")
+    assert world.list_orders() == []
+
+
+@pytest.mark.parametrize(("port", "count"), [(9100, 1), (3306, 0)])
+def test_on_the_hosts_network_only_a_pod_with_the_same_port_ends_the_order(port, count):
+    world = World(hostNetwork=True)
+    world.add_other("10.1.0.2", hostNetwork=True, containers=[{"name": "c", "ports": [{"containerPort": port}]}])
+    world.take_away()
+    assert len(world.list_orders()) == count
+
+
+def test_a_leader_with_an_outdated_view_of_the_pods_orders_nothing():
+    world = World()
+    world.take_away()
+    world.kube.staleness_s = lambda _kind: 10.0
+    assert world.list_orders() == []
+
+
+def test_the_ports_include_those_of_the_pods_services_but_no_others():
+    world = World()
+    world.api.lists["services"] = [
+        {"spec": {"selector": {"pod-template-hash": "abc", "hamgr.io/role": "active"}, "ports": [{"port": 4000}]}},
+        {"spec": {"selector": {"pod-template-hash": "abc"}, "ports": [{"port": 1, "targetPort": "sql"}]}},
+        {"spec": {"selector": {"app": "other"}, "ports": [{"port": 5000}]}},
+    ]
+    world.take_away()
+    assert world.list_orders()[0].ports == (3306, 4000)
+
+
+def test_a_new_leader_continues_the_order_and_removes_leftovers():
+    world = World()
+    world.take_away()
+    world.api.maps |= {ORDERS: {"old": "{}"}}
+    world.start_chore()
+    assert (len(world.list_orders()), list(world.api.maps[ORDERS])) == (1, [world.uid])
+
+
+def test_the_incident_says_that_clients_may_hang_until_resets_are_reported():
+    world = World()
+    world.take_away()
+    assert "clients without timeouts may still hang: restart them" in world.describe_clients()
+    world.report("n1", Tally(3, 0, 1000.0, 1000.0))
+    world.list_orders()
+    world.report("n3", Tally(4, 0, 1001.0, 1002.0))
+    for _ in range(3):
+        world.list_orders(2)
+    assert [each.data["reset"] for each in world.events if each.code == CONNECTIONS_RESET] == [3, 7]
+    assert world.describe_clients().startswith("The outage is the server's. hamgr reset 7 connections from ")
+    assert "hang" not in world.describe_clients()
+
+
+def test_the_incident_names_what_the_reset_has_missed():
+    world = World()
+    world.take_away()
+    world.report("n1", Tally(1, 2, 1000.0, 1000.0))
+    del world.api.lists["pods"][1:]
+    world.list_orders()
+    assert "may still hang: 2 did not answer the reset; no resetter worked on n3." in world.describe_clients()
+
+
+def test_the_doctor_says_on_which_nodes_the_reset_works_and_why_not_on_the_others():
+    world = World()
+    world.api.maps[REPORTS]["n2"] = encode(Report("the node does not track connections"))
+    world.api.lists["pods"].pop()
+    works, fails = check_resetters(world.api, "hamgr-system", world.kube.list(NODE))
+    assert works == replace(works, name="reset of connections on n1", findings=())
+    assert "from n2 may hang after a failover: the node does not track connections" in fails.findings[0].text
+    assert "from n3 may hang after a failover: no resetter is ready" in fails.findings[1].text
+
+
+@pytest.mark.parametrize("text", ["", "[]", "{}", '{"pod":"a","addresses":["x"],"ports":[1],"tallies":{"a":1}}'])
+def test_a_malformed_message_orders_nothing_and_counts_as_a_problem(text):
+    assert read_orders({"data": {"a": text}}) == {}
+    assert read_reports({"data": {"a": text}}) == {"a": Report("its report cannot be read")}
