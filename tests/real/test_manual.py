@@ -97,7 +97,7 @@ def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, read
     reader.run(README, "doctor --values")
     assert DATABASE in reader.run(README, "hamgr doctor\n", exit_code=105, shown_in=INSTALL)
     assert cluster.read_objects() == before
-    expected = {"profile": "light", "namespaces": ["shop"], "replaceAttacher": True}
+    expected = {"profile": "light", "namespaces": ["shop"], "replaceAttacher": True, "resetConnections": True}
     values = yaml.safe_load(reader.values.read_text())
     assert {name: values[name] for name in expected} == expected
     assert values["attacherLease"] in cluster.kubectl("get", "leases", "--namespace=kube-system").split()
