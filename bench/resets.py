@@ -40,7 +40,7 @@ while True:
 
 
 class Api(BaseHTTPRequestHandler):
-    config_map: dict[str, Any] = {"metadata": {"resourceVersion": "1"}}  # noqa: RUF012
+    config_map: dict[str, Any] = {}  # noqa: RUF012
     changes: queue.Queue[dict[str, Any]] = queue.Queue()
     reports: queue.Queue[bytes] = queue.Queue()
 
@@ -50,6 +50,7 @@ class Api(BaseHTTPRequestHandler):
         if "watch=true" not in self.path:
             self.wfile.write(json.dumps(self.config_map).encode())
             return
+        self.changes.put(self.config_map)
         while True:
             self.wfile.write(json.dumps({"type": "MODIFIED", "object": self.changes.get()}).encode() + b"\n")
 

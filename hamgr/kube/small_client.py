@@ -39,9 +39,12 @@ class ConfigMapClient:
         with self._open("PATCH", CONFIG_MAP.path(name, self._namespace), {"data": {key: value}}) as response:
             response.read()
 
-    def watch(self, name: str, revision: str, window_s: int) -> Iterator[Obj]:
-        """Yield each later state for so long. A deleted ConfigMap is an empty one."""
-        query = f"watch=true&fieldSelector=metadata.name%3D{name}&resourceVersion={revision}&timeoutSeconds={window_s}"
+    def watch(self, name: str, window_s: int) -> Iterator[Obj]:
+        """Yield the present state, and each later one for so long. A deleted ConfigMap is an empty one.
+
+        It names no resourceVersion: that of a ConfigMap which seldom changes is too old to watch from.
+        """
+        query = f"watch=true&fieldSelector=metadata.name%3D{name}&timeoutSeconds={window_s}"
         path = f"{CONFIG_MAP.collection(self._namespace)}?{query}"
         with self._open("GET", path, silence_s=window_s + _TIMEOUT_S) as response:
             for event in map(load_json, response):

@@ -29,12 +29,10 @@ class Resetter:
 
     def watch_once(self) -> None:
         """Follow the orders until the API server ends the watch. Raises KubeError."""
-        found = self._client.get(ORDERS)
         self._problem, self._reported = find_problem(), None
-        self._follow(read_orders(found), is_news=False)
         window_s = _WINDOW_WITH_PROBLEM_S if self._problem else _WINDOW_S
-        for changed in self._client.watch(ORDERS, found["metadata"]["resourceVersion"], window_s):
-            self._follow(read_orders(changed), is_news=True)
+        for number, state in enumerate(self._client.watch(ORDERS, window_s)):
+            self._follow(read_orders(state), is_news=number > 0)
 
     def _fetch_orders(self) -> dict[str, Order]:
         return read_orders(self._client.get(ORDERS))
