@@ -16,7 +16,7 @@ from hamgr.resetter.follower import Follower
 from hamgr.resetter.reset import find_problem
 
 _WINDOW_S = 120
-_WINDOW_WITH_PROBLEM_S = 10  # kube-proxy may not have started yet
+_WINDOW_IN_DOUBT_S = 10  # kube-proxy may not have started yet
 _RETRY_S = 1.0
 
 
@@ -29,9 +29,10 @@ class Resetter:
 
     def watch_once(self) -> None:
         """Follow the orders until the API server ends the watch. Raises KubeError."""
-        self._problem, self._reported = find_problem(), None
-        window_s = _WINDOW_WITH_PROBLEM_S if self._problem else _WINDOW_S
+        window_s = _WINDOW_S if self._reported and not self._problem else _WINDOW_IN_DOUBT_S
         for number, state in enumerate(self._client.watch(ORDERS, window_s)):
+            if number == 0:  # now there is at least one connection to track
+                self._problem, self._reported = find_problem(), None
             self._follow(read_orders(state), is_news=number > 0)
 
     def _fetch_orders(self) -> dict[str, Order]:
