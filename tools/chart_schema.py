@@ -248,6 +248,7 @@ VALUES = {
     "guardSets": plain("Installs policies that keep other servers off the disks of replicated sets."),
     "snapshots": flag("Lets hamgrd create and delete VolumeSnapshots."),
     "replaceAttacher": flag("Lets hamgr replace a CSI attacher that died with a node."),
+    "replaceDns": flag("Lets hamgr replace the cluster's DNS pods that died with a node."),
     "attacherLease": scalar("The CSI attacher's Lease in kube-system, which hamgr releases if its holder dies."),
     "global": plain("The values of a parent chart. This chart reads none."),
 }

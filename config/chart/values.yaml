@@ -141,6 +141,10 @@ snapshots: false
 # Set it if the attacher has one replica; `kubectl hamgr doctor` says so.
 replaceAttacher: false
 
+# Replaces the cluster's DNS pods when their node has been silent for 10 s, so that name lookups work again sooner.
+# It grants the same right as replaceAttacher, so hamgr then replaces a lost attacher too.
+replaceDns: false
+
 # The name of the CSI attacher's Lease in kube-system, such as external-attacher-leader-ebs-csi-aws-com. hamgr then
 # releases it when its holder dies with a node, instead of waiting for its expiry. See docs/fencing.md.
 attacherLease: ""

@@ -121,7 +121,7 @@ _NO_OBSTACLES = {
     # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
     **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed machine-not-started no-self-fence"),
     **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
-    **_declare(WARNING, YES, "node-sick node-tainted preset-invalid zone-lost"),
+    **_declare(WARNING, YES, "node-sick node-tainted pod-not-replaced preset-invalid zone-lost"),
     # It is down or failing where it is, which does not keep it from leaving a dead node.
     **_declare(CRITICAL, YES, "resource-degraded resource-down resource-gone resource-multiply-active"),
     **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),
@@ -155,7 +155,7 @@ _NOTICES = """
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
     connections-not-reset
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
-    events-unseen network-policies-unseen no-write-probe node-condition store-not-restorable
+    events-unseen network-policies-unseen no-write-probe node-condition unprotected-application store-not-restorable
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

@@ -25,7 +25,7 @@ _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning 
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _TOLD |= {"node_awaited", "isolated", "not_isolated", "attacher_replaced", "attacher_lease_released"}
-_TOLD |= {"attacher_took_over"}
+_TOLD |= {"pod_replaced", "attacher_took_over"}
 _TOLD |= {*WORKLOAD_EVENTS}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
@@ -540,7 +540,7 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, "noticed", event.text)
             case "isolated":
                 yield _Happened(at, "proved", event.text)
-            case "fencing_held" | "not_isolated":
+            case "fencing_held" | "not_isolated" | "pod_replaced":
                 yield _Happened(at, "fence", event.text)
             case "attacher_replaced" | "attacher_lease_released" | "attacher_took_over":
                 yield _Happened(at, "attacher", event.text)
@@ -599,6 +599,10 @@ def _data(story: _Story, outages: Sequence[Outage], readings: Sequence[Numbered]
     """A sentence on acknowledged writes, and whether it says for certain that none was lost."""
     if doubt := _doubt_workloads(story, outages):
         return doubt, False
+    diskless = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}
+    if diskless and diskless >= {outage.resource for outage in outages}:
+        text = f"No disk was moved: {some_of(sorted(diskless))} has none. Files in the old pod are lost"
+        return f"{text}, and its process may have kept running during a partition.", False
     fences = [fence for fence in story.fences if not _is_settled(fence, story)]
     proved = {fence.target: fence for fence in fences if fence.outcome == "succeeded"}
     unproved = dict.fromkeys(fence.target for fence in fences if fence.target not in proved)

@@ -54,6 +54,7 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import promotion_score, scores_of_promoted
+from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE
 from hamgr.planner.node_set import WATCHED_ONLY, select_nodes
@@ -362,6 +363,12 @@ class Leader:
             for name in changed:  # replicas part from a lost master while it is being fenced
                 self._executor.poke(name)
                 self.refusals.expect(self._peers.of(name))
+
+    def list_fenced_nodes(self) -> set[str]:
+        """Return the lost nodes whose fence has begun or ended, so that the guards have been passed."""
+        fencing = {record.target.node for record in self.fences.running if record.reason.code != SICK_NODE}
+        down = ((node, state) for node, state in self._cluster_state.memberships.items() if state not in UP)
+        return {node for node, state in down if node in fencing or state is MembershipState.FENCED}
 
     def _judge_nodes(self) -> None:
         if self._cluster.configuration is None:

@@ -15,7 +15,6 @@ from hamgr.cib.model import Footprint
 from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
-from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.state import STATE, TEMPLATES
 from hamgr.clusterfile.build.alerts import built_alert
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
@@ -380,9 +379,7 @@ class LeaderSession:
             self._given_back.save(self._background.kube, self._background.inquiries.submit)
 
     def _tend_chores(self) -> None:
-        fencing = {record.target.node for record in self.fences_under_way}
-        down = ((node, state) for node, state in self._parts.cluster_state.memberships.items() if state not in UP)
-        lost = [node for node, state in down if node in fencing or state is MembershipState.FENCED]
+        lost = sorted(self._leader.list_fenced_nodes())
         if (lease := self._background.attacher_lease) is not None:
             lease.note_lost(lost)
             lost = [node for node in lost if not lease.is_release_ahead(node)]

@@ -40,3 +40,4 @@ class ControllerSettings:
     status_refresh_s: float = REFRESH_S
     presets: Presets = field(default_factory=Presets)  # for what the cluster file does not set
     reset_connections: bool = False
+    replaces_dns: bool = False  # the cluster's DNS pods on a lost node

@@ -296,6 +296,8 @@ class Settings(DaemonSection):
     """Where the keys are: in etcd, or in a Secret in `kubernetes.namespace` (docs/light.md)."""
     host_access: bool = True
     """Whether hamgrd sees its node's mounts and processes. Without that, it reports nothing about them."""
+    replace_dns: bool = False
+    """Whether to replace the DNS pods in kube-system on a lost node. That needs the right to delete pods there."""
     etcd: EtcdSection | None = None
     kubernetes: KubernetesSection = Field(default_factory=KubernetesSection)
     configuration: ConfigurationSection = Field(default_factory=ConfigurationSection)

@@ -309,7 +309,9 @@ def _open_kubernetes(
         log.warning("kubernetes_not_seen_completely_yet", waited_s=SYNC_TIMEOUT_S)
     kubelets = Kubelets()
     undo.append(kubelets.close)
-    return _Sight(kube, cache, leases, kubelets, Catalog(cache, labelled))
+    catalog = Catalog(cache, labelled)
+    catalog.watch_diskless_pods()
+    return _Sight(kube, cache, leases, kubelets, catalog)
 
 
 def _fence_ourselves(
@@ -422,6 +424,7 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
         power_fence=presets.power_fence,
         presets=presets,
         reset_connections=settings.reset_connections,
+        replaces_dns=settings.replace_dns,
     )
 
 

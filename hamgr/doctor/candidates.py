@@ -16,8 +16,9 @@ from hamgr.doctor.subject import Subject
 from hamgr.kube.at_once import at_once
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import POD
+from hamgr.kube.objects import DEPLOYMENT, POD
 from hamgr.kube.pods import node_of
+from hamgr.kube.volumes import claims_of
 from hamgr.protection.advice import advise
 from hamgr.protection.replacement import report_destinations
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, Workload, parse_reference
@@ -29,7 +30,9 @@ def read_candidate(kube: Kube, facts: Facts, order: CheckProtection) -> Workload
     obj = kube.get(kind.path(name, namespace))
     if order.allow_replicas:
         obj["metadata"]["annotations"] = {ANNOTATION_REPLICAS: "true"}
-    return Workload.collect(kind, obj, facts.cache.list(POD, namespace))
+    is_cached = kind is not DEPLOYMENT or claims_of(obj["spec"]["template"])
+    pods = facts.cache.list(POD, namespace) if is_cached else kube.list(POD.collection(namespace)).items
+    return Workload.collect(kind, obj, pods)
 
 
 def judge_candidates(

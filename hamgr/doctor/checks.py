@@ -162,8 +162,8 @@ CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
 )
 DISKS = Check("disks", check_protected_disks, needs=needs.protected_disk)
 FAILOVER_CHECKS: tuple[Check[Facts], ...] = (
-    Check("fencing of protected workloads", fencing.check_protected_fences, needs=needs.protected_disk),
-    Check("room for replacements", check_replacements, needs=needs.protected_disk),
+    Check("fencing of protected workloads", fencing.check_protected_fences, needs=needs.protected_pod),
+    Check("room for replacements", check_replacements, needs=needs.protected_pod),
     DISKS,
 )
 """The checks of a protected workload that can change its verdict."""

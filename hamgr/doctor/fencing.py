@@ -19,17 +19,18 @@ def check_protected_fences(facts: Facts) -> Iterator[Finding]:
     for subject in facts.protected:
         for code, why in dict.fromkeys(_find_obstacles(facts, subject)):
             yield Finding(code, f"{subject.id} cannot fail over: {why}", resource=subject.id)
-    yield from _check_manual(facts, facts.protected)
+    yield from _check_manual(facts, (each for each in facts.protected if each.placement and each.placement.claims))
 
 
 def _find_obstacles(facts: Facts, subject: Subject) -> Iterator[tuple[str, str]]:
     judge, placement, workload = facts.judge, subject.placement, subject.workload
     assert placement is not None
     assert workload is not None
-    if not placement.claims and not workload.obj["spec"].get("volumeClaimTemplates"):
-        yield "unfenceable", "it uses no PersistentVolumeClaim that would have to move"
+    if not (placement.claims or placement.is_diskless or workload.obj["spec"].get("volumeClaimTemplates")):
+        yield "unfenceable", "it uses no PersistentVolumeClaim. Without a disk, only a Deployment can be protected"
     if refusals := list(judge.find_refusals(placement)):
         yield from (("unfenceable", why) for why in refusals)
+    if refusals or placement.is_diskless:
         return
     unprovable = list(judge.find_unprovable(placement))
     for why in judge.explain_unfit_levels(placement.node, unprovable, is_protected=True):
@@ -63,7 +64,8 @@ def check_node_fences(facts: Facts) -> Iterator[Finding]:
     cache, config, agents = facts.cache, facts.judge.config, facts.file.agents
     held = sorted(set(claims(facts.cib, agents)).difference(planned_claims(facts.cib, agents)))
     anywhere = [why for claim in held for why in provable.check_unused_claim(cache, *claim, config.drivers)]
-    found: dict[str, list[Reason]] = defaultdict(list, {each.node: [] for each in facts.protected if anywhere})
+    fenced = (each.node for each in facts.protected if anywhere and each.placement and each.placement.claims)
+    found: dict[str, list[Reason]] = defaultdict(list, {node: [] for node in fenced})
     serving = [each for each in facts.resources if is_ready(each.pod)]
     for subject in serving:
         found[subject.node] += provable.check_pod(cache, subject.pod, config.drivers)

@@ -33,6 +33,12 @@ def protected_disk(facts: Facts) -> str:
     return "" if any(each.volumes for each in facts.protected) else _UNBOUND
 
 
+def protected_pod(facts: Facts) -> str:
+    return (
+        "" if any(each.placement and each.placement.is_diskless for each in facts.protected) else protected_disk(facts)
+    )
+
+
 def cloud_disk(facts: Facts) -> str:
     drivers = {csi_source(pv).get("driver") for each in facts.subjects if each.node for pv in each.volumes.values()}
     return pod(facts) or ("" if drivers & CLOUD_TIMEOUTS_S.keys() else "no disk belongs to a cloud that hamgr knows")

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from hamgr.api.status import Finding
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.services import check_load_balancer
+from hamgr.fencer.obstacles import beside_claims
 from hamgr.kube.cache import Cache
+from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    DEPLOYMENT,
     LABEL_CLUSTER,
     POD,
     PVC,
@@ -22,7 +25,7 @@ from hamgr.kube.objects import (
     namespace_of,
     uid_of,
 )
-from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer
+from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer, volumes_as_used
 from hamgr.kube.workloads import is_adopted
 from hamgr.protection.advice import advise
 from hamgr.protection.catalog import Catalog
@@ -74,6 +77,19 @@ def find_unprotected(catalog: Catalog, own_namespace: str, refused: Collection[s
         remedy = f"Run `hamgr protect {workload.id.partition('/')[2]} -n {workload.namespace}`"
         remedy = "hamgr cannot protect it yet" if workload.id in refused else remedy
         yield Finding("unprotected", f"{workload.id} stays down if its node dies. {remedy}", resource=workload.id)
+
+
+def find_applications(kube: Kube, catalog: Catalog, databases: Iterable[str]) -> Iterator[Finding]:
+    """Yield the Deployments without a disk that could be protected in these namespaces. Raises KubeError."""
+    for namespace in () if catalog.is_forbidden else sorted(set(databases)):
+        listed = kube.list(DEPLOYMENT.collection(namespace)).items
+        others = (Workload(DEPLOYMENT, obj, ()) for obj in listed if LABEL_PROTECT not in labels_of(obj))
+        for each in (each for each in others if each.replicas and each.is_diskless(catalog.cache)):
+            is_ours = is_adopted(each.obj) or labels_of(each.obj).get("app.kubernetes.io/name") == "hamgr"
+            if not (is_ours or any(beside_claims(volumes_as_used(each.template["spec"]), each.id))):
+                command = f"hamgr protect {each.id.partition('/')[2]} -n {namespace}"
+                text = f"{each.id} has no disk, and its pods stay on a dead node for about 6 minutes. Run `{command}`"
+                yield Finding("unprotected-application", text, resource=each.id)
 
 
 def list_unprotected(catalog: Catalog, own_namespace: str) -> list[Workload]:

@@ -60,19 +60,26 @@ class Subject:
 def describe_protected(
     judge: Fenceability, workloads: Sequence[Workload], placements: Sequence[Placement]
 ) -> Iterator[Subject]:
+    diskless = [each for each in workloads if each.is_diskless(judge.cache)]
+    hosts = ((each, node) for each in diskless for node in sorted(_list_hosts(each)))
+    placements = [*placements, *(Placement((each,), node, frozenset()) for each, node in hosts)]
     placed = {each.id for placement in placements for each in placement.workloads}
     unplaced = (Placement((w,), "", frozenset(w.list_disks(judge.cache))) for w in workloads if w.id not in placed)
     served = {(each.name, claim) for each in placements if any(map(has_started, each.pods)) for claim in each.claims}
 
     def only_waits(placement: Placement) -> bool:
         """A pod that waits for a disk which serves on another node has nothing to fail over."""
-        is_served = all((placement.name, claim) in served for claim in placement.claims)
+        is_served = bool(placement.claims) and all((placement.name, claim) in served for claim in placement.claims)
         return is_served and bool(placement.pods) and not any(map(has_run, placement.pods))
 
     for placement in (*(each for each in placements if not only_waits(each)), *unplaced):
         pod, volumes = placement.describe_pods()[0], placement.find_volumes(judge.cache)
         for each in placement.workloads:
             yield Subject(each.id, pod, volumes, (each.kind, each.obj), workload=each, placement=placement)
+
+
+def _list_hosts(workload: Workload) -> set[str]:
+    return {node_of(pod) for pod in workload.pods if not is_terminating(pod)} - {""}
 
 
 def describe_resources(

@@ -12,9 +12,10 @@ from hamgr.cluster.profile_choice import ETCD, LIGHT
 from hamgr.fencer.drivers import STOPPABLE
 from hamgr.kube import attachers
 from hamgr.kube.csi_sources import csi_source
+from hamgr.kube.dns_pods import select_dns_pods
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LEASE, PV, Obj, name_of
+from hamgr.kube.objects import LEASE, POD, PV, SERVICE, Obj, name_of
 
 NEVER_SUGGESTED = "kube-system"
 """Whoever may create pods and read Secrets there controls the cluster."""
@@ -63,7 +64,7 @@ def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | 
         Value("resetConnections", True, _ABOUT_RESETS),
         *(
             Value(each.key, present[each.key], "As installed.") if present.get(each.key) else each
-            for each in (*_suggest_for_attacher(kube, drivers), _suggest_power_fence(drivers))
+            for each in (*_suggest_for_attacher(kube, drivers), _suggest_for_dns(kube), _suggest_power_fence(drivers))
         ),
     ]
 
@@ -88,6 +89,22 @@ def _suggest_for_attacher(kube: Kube, drivers: Collection[str]) -> Iterator[Valu
     yield Value("replaceAttacher", bool(replaceable), comment)
     lease, comment = _find_lease(kube, drivers) if replaceable else ("", "Optional: see docs/fencing.md.")
     yield Value("attacherLease", lease, comment)
+
+
+def _suggest_for_dns(kube: Kube) -> Value:
+    try:
+        pods, services = (kube.list(kind.collection(attachers.NAMESPACE)).items for kind in (POD, SERVICE))
+    except Forbidden:
+        return Value("replaceDns", False, "Not checked: you may not list the pods and Services in kube-system.")
+    if not select_dns_pods(pods, services):
+        return Value(
+            "replaceDns", False, "Needed only if a Deployment in kube-system runs the cluster's DNS; none does."
+        )
+    comment = (
+        "Name lookups fail for about 45 s when a DNS pod dies with a node. true lets hamgrd delete pods in "
+        "kube-system, so that it can replace that pod after 10 s."
+    )
+    return Value("replaceDns", True, comment)
 
 
 def _find_lease(kube: Kube, drivers: Collection[str]) -> tuple[str, str]:

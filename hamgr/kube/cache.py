@@ -23,6 +23,7 @@ from hamgr.backoff import doubled
 from hamgr.kube.attach_times import note_attach_time
 from hamgr.kube.attachers import is_attacher
 from hamgr.kube.census import Census
+from hamgr.kube.dns_pods import may_serve_dns
 from hamgr.kube.errors import Forbidden, Gone, KubeError, Unauthorized
 from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.nodes import boot_id
@@ -48,6 +49,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attached_pv, claims_of, find_bound_pv
+from hamgr.kube.workloads import find_parent
 
 T = TypeVar("T")
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
@@ -124,6 +126,8 @@ class Cache:
             kind: _Reflector(self, kind, kube, clock=clock, window_s=window_s, relist_s=relist_s) for kind in kinds
         }
         self._threads: list[threading.Thread] = []
+        self.followed: frozenset[tuple[str, str]] = frozenset()
+        """The namespace and name of each workload whose pods are kept although they have no claim."""
 
     def start(self) -> None:
         """Begin to list and watch; returns at once."""
@@ -136,6 +140,18 @@ class Cache:
     def load(self, kind: Kind, namespace: str = "") -> None:
         """List a kind once, for a command that does not `start` the watches. Raises KubeError."""
         self._reflectors[kind].load(kind.collection(namespace))
+
+    def follow_pods(self, namespace: str, workload: str, *, is_wanted: bool = True) -> bool:
+        """Keep the pods of a workload without a claim, or stop that. Return whether the cache has them yet."""
+        key, pods = (namespace, workload), self._reflectors[POD]
+        with self._changed:
+            is_new = is_wanted and key not in self.followed
+            if is_wanted != (key in self.followed):
+                self.followed ^= {key}
+                pods.listed_for -= {key}
+        if is_new:
+            pods.interrupt()
+        return key in pods.listed_for or not self._threads
 
     def stop(self) -> None:
         """End all threads; what was cached stays readable."""
@@ -358,6 +374,7 @@ class _Reflector:
         self.index: dict[str, dict[tuple[str, str], Obj]] = {}  # the same objects, by `_INDEXES`
         self.partings: dict[tuple[str, str], _Parting] = {}
         self.changes = 0
+        self.listed_for: frozenset[tuple[str, str]] = frozenset()  # `Cache.followed` at the last list
         self.synced = False
         self.streaming = False
         self.current_at = float("-inf")
@@ -373,6 +390,7 @@ class _Reflector:
         self._revision = ""
         self._listed_at = float("-inf")
         self._stream: WatchStream | None = None
+        self._was_interrupted = False
         self._leaving_since: dict[tuple[str, str], float] = {}
         self._sorted_keys: list[tuple[str, str]] | None = None
 
@@ -387,13 +405,16 @@ class _Reflector:
         failures = 0
         while not self._cache.stopping.is_set():
             try:
-                if not self._revision or self._clock() - self._listed_at > self._relist_s:
+                if not self._revision or self._clock() - self._listed_at > self._relist_s or self._lacks_pods():
                     self.load(self._path)
                 self._watch()
                 failures = 0
             except Gone:
                 self._revision = ""
             except Exception as error:  # noqa: BLE001  one odd answer must not end the watching
+                if self._was_interrupted:
+                    self._was_interrupted = False
+                    continue
                 failures += 1
                 self._note(error, failures)
                 pause = doubled(0.1, failures, _LONGEST_BACKOFF_S) * random.uniform(0.5, 1.0)
@@ -405,8 +426,12 @@ class _Reflector:
 
     def interrupt(self) -> None:
         """End the wait for the next event."""
-        if self._stream:
-            self._stream.close()
+        if stream := self._stream:
+            self._was_interrupted = True
+            stream.close()
+
+    def _lacks_pods(self) -> bool:
+        return self.kind is POD and not self._cache.followed <= self.listed_for
 
     def vouch(self, at: float) -> None:
         """The stream was open at that time, and the server alive."""
@@ -470,10 +495,13 @@ class _Reflector:
         is_known = (namespace_of(obj), name_of(obj)) in self.objects
         if self.kind is not POD:
             return is_known or self._cache.keeps(obj)
-        return is_known or _is_marked(obj) or bool(claims_of(obj)) or is_attacher(obj)
+        if is_known or _is_marked(obj) or claims_of(obj) or is_attacher(obj) or may_serve_dns(obj):
+            return True
+        parent = find_parent(obj) if self._cache.followed else None
+        return parent is not None and (namespace_of(obj), parent[1]) in self._cache.followed
 
     def load(self, path: str) -> None:
-        asked_at = self._clock()
+        asked_at, followed, self._was_interrupted = self._clock(), self._cache.followed, False
         listed: list[Obj] = []
         counted: set[tuple[str, str]] = set()
         for page in self._kube.pages(path, label_selector=self._cache.label_selector):
@@ -487,6 +515,9 @@ class _Reflector:
         self._cache.apply(self, [("MODIFIED", obj) for obj in listed])
         self._revision = page.resource_version
         self._listed_at = asked_at
+        if self.kind is POD and followed != self.listed_for:
+            self.listed_for = followed
+            self.changes += 1
         self._is_current(asked_at)
         self.synced = True
         self.trouble = None
@@ -504,7 +535,7 @@ class _Reflector:
             self._stream, self.trouble = stream, None
             self.streaming = not self._cache.stopping.is_set()
             try:
-                if not self.streaming:
+                if not self.streaming or self._lacks_pods():
                     return
                 for change, obj in stream:
                     self._is_current(self._clock())

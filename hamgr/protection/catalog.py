@@ -11,13 +11,17 @@ from functools import cached_property
 from math import inf
 
 from hamgr.cluster.memo import Memo
+from hamgr.kube.attachers import NAMESPACE
 from hamgr.kube.cache import Cache
+from hamgr.kube.dns_pods import select_dns_pods
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    DEPLOYMENT,
     POD,
     PV,
     PVC,
+    SERVICE,
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
@@ -53,6 +57,7 @@ class _Index:
     workloads: list[Workload] = field(default_factory=list)
     by_id: dict[str, Workload] = field(default_factory=dict)
     by_node: dict[str, list[Placement]] = field(default_factory=dict)  # under "": all
+    diskless: list[Workload] = field(default_factory=list)
 
     @cached_property
     def by_workload(self) -> dict[str, list[Placement]]:
@@ -78,6 +83,21 @@ class Catalog:
         self._index, self._paused_until = _Index(), -inf
         self._joined: object = None  # the counts of changes that the index has
         self._reusable = Memo[dict[tuple[Kind, str, str], Workload]]()
+        self._dns_pods = Memo[list[Obj]]()
+
+    def watch_diskless_pods(self) -> None:
+        """Have the cache keep their pods even while nothing reads the catalog, so that a new leader knows them."""
+        self._labelled.subscribe(lambda kind, change, obj, _old: self._follow_pods(kind, obj, change != "DELETED"))
+        for obj in self._labelled.list(DEPLOYMENT):
+            self._follow_pods(DEPLOYMENT, obj)
+
+    def _follow_pods(self, kind: Kind, obj: Obj, exists: bool = True) -> bool:
+        """Return whether the cache has the workload's pods. It keeps those with a claim anyway."""
+        if kind is not DEPLOYMENT:
+            return True
+        is_protected = exists and labels_of(obj).get(LABEL_PROTECT) == "true"
+        is_wanted = is_protected and not claims_of(obj["spec"].get("template") or {})
+        return self.cache.follow_pods(namespace_of(obj), name_of(obj), is_wanted=is_wanted) or not is_wanted
 
     @property
     def is_forbidden(self) -> bool:
@@ -91,6 +111,25 @@ class Catalog:
     def list_workloads(self) -> list[Workload]:
         """Return the same list until something changes. Do not change it."""
         return self._read().workloads
+
+    def list_diskless(self) -> list[Workload]:
+        """Return the workloads that need no fence. They have no placements."""
+        return self._read().diskless
+
+    def list_dns_pods(self) -> list[Obj]:
+        cache = self.cache
+        with self._lock:
+            return self._dns_pods.of(
+                (cache.changes(POD, SERVICE),),
+                lambda: select_dns_pods(cache.list(POD, NAMESPACE), cache.list(SERVICE, NAMESPACE)),
+            )
+
+    def list_diskless_pods(self, *, with_dns: bool) -> list[Obj]:
+        """Return the pods that would be replaced without a fence if their node died."""
+        return [
+            *(pod for each in self.list_diskless() for pod in each.pods),
+            *(self.list_dns_pods() if with_dns else ()),
+        ]
 
     def find_workload(self, name: str) -> Workload | None:
         return self._read().by_id.get(name)
@@ -134,6 +173,7 @@ class Catalog:
     def _join(self, objects: list[tuple[Kind, Obj]]) -> _Index:
         """A workload whose objects are unchanged is reused, with its disks."""
         index, known = _Index(), self._reusable.of((self.cache.changes(PV, PVC),), dict)
+        objects = [each for each in objects if self._follow_pods(*each)]  # the others are listed in a moment
         pods = group_pods(self.cache.list(POD))
         earlier = dict(known)
         known.clear()
@@ -144,6 +184,7 @@ class Catalog:
                 known[key] = workload = earlier[key] if earlier.get(key) == current else current
                 index.by_id[workload.id] = workload
         index.workloads.extend(known.values())
+        index.diskless.extend(each for each in index.workloads if each.is_diskless(self.cache))
         for placement in list_placements(self.cache, index.workloads):
             for node in ("", placement.node):
                 index.by_node.setdefault(node, []).append(placement)

@@ -40,7 +40,7 @@ from hamgr.kube.objects import (
     namespace_of,
     uid_of,
 )
-from hamgr.kube.pods import has_ended, has_run, node_of
+from hamgr.kube.pods import has_ended, has_run, is_ready, node_of
 from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness
 from hamgr.kube.takers import ClaimWriters, Contest, has_started
 from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
@@ -172,7 +172,8 @@ class Fenceability:
 
     def check_replacement(self, placement: Placement, name: str) -> Iterator[Finding]:
         """Yield what would keep its replacement from getting a node or the disks. name: the workload to report."""
-        if placement.pods or not placement.node:
+        serving = {node_of(pod) for pod in placement.workloads[0].pods if placement.is_diskless and is_ready(pod)}
+        if (placement.pods or not placement.node) and not serving - {placement.node, *self.down}:
             yield from report_destinations(name, placement.node, self.find_destinations(placement))
         own, contest = set(self._list_own(placement)), self.find_contest(placement, {})
         if contest is not None:
@@ -231,6 +232,8 @@ class Fenceability:
             if pinned := (workload.template.get("spec") or {}).get("nodeName"):
                 yield f"its template sets nodeName: {pinned}, so a replacement cannot run elsewhere"
         yield from _check_pods(placement)
+        if placement.is_diskless:  # its old process is not stopped, so it must have nothing that two could write to
+            yield from map(_explain_shared_volume, self.find_unprovable(placement))
         own = set(map(uid_of, placement.pods))
         foreign = (pod for pod in users if node_of(pod) == placement.node and uid_of(pod) not in own)
         yield from (str(reason("shared-claim", pod=name_of(pod))) for pod in foreign)
@@ -266,6 +269,13 @@ def merge_sharers(targets: Iterable[Protected]) -> Counter[str]:
     return reduce(or_, (Counter(each.shared) for each in targets), Counter[str]())
 
 
+def _explain_shared_volume(why: Reason) -> str:
+    if why.code != "volume-unprovable":
+        return str(why)
+    volume = f"volume {why.data['volume']} ({why.data['kind']})"
+    return f"its old pod could keep writing to {volume} beside its replacement. Mount that volume readOnly"
+
+
 def _check_pods(placement: Placement) -> Iterator[str]:
     specs = [each.get("spec") or {} for each in (*placement.pods, placement.workloads[0].template)]
     if any(is_tolerated(FENCE_TAINT, listed_in(spec, "tolerations")) for spec in specs):
@@ -273,7 +283,7 @@ def _check_pods(placement: Placement) -> Iterator[str]:
     for pod in placement.pods:
         if controller_of(pod).get("kind") in (None, "DaemonSet", "Node"):
             yield f"no controller would create pod {name_of(pod)} again on another node"
-        if finalizers := pod["metadata"].get("finalizers"):
+        if (finalizers := pod["metadata"].get("finalizers")) and not placement.is_diskless:
             yield str(reason("pod-finalizer", pod=name_of(pod), finalizer=finalizers[0]))
 
 

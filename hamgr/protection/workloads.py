@@ -109,6 +109,10 @@ class Workload:
     def has_write_probe(self) -> bool:
         return any(map(has_write_probe, self.list_servers()))
 
+    def is_diskless(self, cache: Cache) -> bool:
+        """Return whether a deletion without force is enough to replace its pods. A StatefulSet would wait."""
+        return self.kind is DEPLOYMENT and not self.list_disks(cache)
+
     def list_disks(self, cache: Cache) -> list[str]:
         """Return the claims that must move with its pods. Shared claims that it only reads need not."""
         if self._disks:
@@ -140,6 +144,10 @@ class Placement:
     @property
     def namespace(self) -> str:
         return self.workloads[0].namespace
+
+    @property
+    def is_diskless(self) -> bool:
+        return not self.claims and self.workloads[0].kind is DEPLOYMENT
 
     @cached_property
     def pods(self) -> list[Obj]:

@@ -2,6 +2,6 @@
 {{- if .Values.snapshots }}
 {{ include "hamgr.manifests" (list . "files/rbac-snapshots.yaml") }}
 {{- end }}
-{{- if .Values.replaceAttacher }}
+{{- if or .Values.replaceAttacher (eq (toString .Values.replaceDns) "true") }}
 {{ include "hamgr.manifests" (list . "files/rbac-attacher.yaml") }}
 {{- end }}

@@ -20,6 +20,7 @@
 {{- $_ := set $own "power-fence" (dict "enabled" true "params" $params) }}
 {{- end }}
 {{- if .Values.resetConnections }}{{ $_ := set $own "reset-connections" true }}{{ end }}
+{{- if eq (toString .Values.replaceDns) "true" }}{{ $_ := set $own "replace-dns" true }}{{ end }}
 {{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
 {{- $settings := mergeOverwrite $own ($values.settings | default dict) }}
 {{- if and (or $values.caSecret $values.alertPrograms) (kindIs "slice" (dig "alerts" "directories" "" $settings)) }}

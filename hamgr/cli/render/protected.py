@@ -65,11 +65,12 @@ def list_pod_rows(status: StatusDoc) -> Iterator[dict[str, str]]:
 def explain(status: StatusDoc, workload: WorkloadStatus, only: str) -> Iterator[str]:
     verdicts = Verdicts(status)
     verdict = verdicts.judge_workload(workload)
-    yield f"{summarize(workload)}. Kubernetes places its pods, and hamgr fences them if their node dies."
+    action = "fences" if workload.claims else "deletes"
+    yield f"{summarize(workload)}. Kubernetes places its pods, and hamgr {action} them if their node dies."
     yield f"Claims: {', '.join(workload.claims) or 'none'}"
-    if workload.report_only:
+    if workload.report_only and workload.claims:
         yield f"On a sick node: only reported, because {workload.report_only}"
-    if not workload.has_write_probe:
+    if workload.claims and not workload.has_write_probe:
         yield (
             "Not covered: a hung disk stays invisible without a liveness probe that writes, and hamgr sees none. "
             "`hamgr doctor` prints one for MariaDB and PostgreSQL."

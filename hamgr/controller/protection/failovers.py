@@ -55,7 +55,7 @@ class Failovers:
         self._parts, self._leader, self._catalog = parts, leader, catalog
         self._journal, self._mover, self._reports = journal, mover, reports
         self._open: dict[str, list[Failover]] = {}  # by workload; a StatefulSet may lose several nodes
-        for failover in journal.restore(parts.recorder.workload_events):
+        for failover in (each for each in journal.restore(parts.recorder.workload_events) if each.claims):
             self._open.setdefault(failover.workload, []).append(failover)
         self._latest: dict[str, FenceRecord] = {}  # the leader takes a fence's progress only between two plans
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node

@@ -26,6 +26,7 @@ from hamgr.kube.objects import NETWORK_POLICY, NODE, SERVICE, Obj, fingerprint, 
 from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.kube.sick_taint import explain_bad_condition
+from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import find_port, is_probed
 from hamgr.protection.workloads import Workload
@@ -124,7 +125,7 @@ class PodDials(Chore):
         if (workloads := self._catalog.list_workloads()) is self._followed:
             return
         before, self._targets, self._followed = self._targets, {}, workloads
-        for pod in (pod for each in workloads for pod in each.list_server_pods()):
+        for pod in (pod for each in workloads for pod in each.list_server_pods() if claims_of(pod)):
             target = before.get(uid_of(pod))
             if target is None or target.pod is not pod:
                 if not address_of(pod) or pod["status"].get("phase") != "Running":

@@ -16,6 +16,7 @@ from hamgr.kube.nodes import condition
 from hamgr.kube.objects import EVENT, POD, Obj, listed_in, uid_of
 from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import is_ready
+from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import list_servers
 
@@ -57,6 +58,7 @@ class ProbeWatch(Chore):
             workload.namespace
             for workload in self._catalog.list_workloads()
             for pod in workload.pods
+            if claims_of(pod)
             for container in listed_in(pod["spec"], "containers")
             if "livenessProbe" in container or "readinessProbe" in container
         }

@@ -14,6 +14,7 @@ from hamgr.controller.background import Background
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.disk_mover import DiskMover
+from hamgr.controller.protection.diskless import DisklessPods
 from hamgr.controller.protection.failovers import Failovers
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
@@ -27,7 +28,9 @@ from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.view import FailoverView
 from hamgr.controller.standby.kubelet_retries import KubeletRetries
+from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.fencer.records import FenceRecord
+from hamgr.kube.kubelets import check_answer
 from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
@@ -64,10 +67,18 @@ class Protection:
         background.chores += (dials, PodNetworks(parts, background.kube, catalog.cache, sightings)) if dials else ()
         watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
         self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch)
+        replacement = ListedPodReplacement(background.kube, self._is_back)
+        background.chores.append(replacement)
+        self._diskless = DisklessPods(parts, leader, catalog, journal, replacement)
         self._overlaps = Overlaps(catalog, journal)
         self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
         self._names: set[str] = set()
         self._tainted = 0  # nodes
+
+    def _is_back(self, name: str) -> bool:
+        """From any thread. A kubelet that Kubernetes has given up reports to nobody, so its answer does not count."""
+        node = self._parts.observations.node_object(name) or {}
+        return bool(ready(node)) and check_answer(node)
 
     @property
     def is_needed(self) -> bool:
@@ -89,6 +100,7 @@ class Protection:
             return False
         self._sweeper.advance(self._fences.records)
         has_changed = self._parts.cluster.file is not None and self.failovers.advance()
+        has_changed |= self._parts.cluster.file is not None and self._diskless.advance()
         has_changed |= self._overlaps.advance()
         self._images.pull_for_replacements(waiting := self.failovers.list_waiting_pods())
         self._retries.follow(waiting)
@@ -101,9 +113,11 @@ class Protection:
     def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
-        found = [*self._overlaps.findings, *self._report_taints()]
+        found = [*self._overlaps.findings, *self._diskless.findings, *self._report_taints()]
         options = self._parts.cluster.options() if workloads else Values({})
-        return partial(self._add_to, workloads, self.failovers.take_view(), options, found)
+        view = self.failovers.take_view()
+        view = replace(view, running={**view.running, **self._diskless.describe()})
+        return partial(self._add_to, workloads, view, options, found)
 
     def _add_to(
         self, workloads: list[Workload], view: FailoverView, options: Values, found: list[Finding], doc: StatusDoc

@@ -10,7 +10,7 @@ from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus,
 from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import Obj, uid_of
+from hamgr.kube.objects import Obj, is_terminating, uid_of
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.protection.workloads import Workload
 
@@ -67,8 +67,11 @@ class FailoverView:
             text = f"{name} has {serving} of {workload.replicas} pods ready{where}: {outage.reason}"
             severity = WARNING if serving or outage.is_planned else CRITICAL
             yield Finding("workload-not-ready", text, severity, name, outage.node)
-        if not (running or observed) and serving < workload.replicas and (claims := workload.list_disks(cache)):
-            pod = find_next_pod(workload, claims)
+        if running or observed or serving >= workload.replicas:
+            return
+        if (claims := workload.list_disks(cache)) or workload.is_diskless(cache):
+            others = (pod for pod in workload.pods if not (self.is_serving(pod) or is_terminating(pod)))
+            pod = find_next_pod(workload, claims) if claims else next(others, None)
             pod = None if pod is None or self.is_serving(pod) else pod
             why = choose_step(Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload))).reason
             text = f"{name} has {serving} of {workload.replicas} pods ready: {why}"

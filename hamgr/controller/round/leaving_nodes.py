@@ -10,6 +10,8 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.removal import running_on, why_kept
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
+from hamgr.kube.objects import name_of
+from hamgr.kube.pods import node_of
 from hamgr.planner.node_set import WATCHED_ONLY
 
 _LOOK_EVERY_S = 1.0
@@ -27,7 +29,7 @@ class LeavingNodes:
         self._now: Callable[[], float] = parts.now
         self._announced: tuple[str, ...] = ()
         self._parts = parts
-        self._holders: frozenset[str] = frozenset()  # of protected disks
+        self._holders: frozenset[str] = frozenset()  # of protected disks and pods
         self._looked_at = -inf
 
     def follow_disks(self) -> list[str]:
@@ -36,7 +38,8 @@ class LeavingNodes:
         if file is None or catalog is None or parts.clock() - self._looked_at < _LOOK_EVERY_S:
             return []
         self._looked_at = parts.clock()
-        before, self._holders = self._holders, frozenset(each.node for each in catalog.list_placements())
+        diskless = set(map(node_of, catalog.list_diskless_pods(with_dns=parts.settings.replaces_dns))) - {""}
+        before, self._holders = self._holders, frozenset(each.node for each in catalog.list_placements()) | diskless
         if (before - self._holders).intersection(self._cluster.leaving):
             parts.transitions.ask_again("a node holds no protected disk any more")
         unknown = self._holders.difference(self._cluster.nodes) if file.admits_any_node else frozenset()
@@ -83,6 +86,9 @@ class LeavingNodes:
                 return "hamgr has not read the protected workloads yet"
             if names := [each.name for each in catalog.list_placements(node)]:
                 return f"it still holds a disk of {some_of(names)}"
+            pods = catalog.list_diskless_pods(with_dns=self._parts.settings.replaces_dns)
+            if names := [name_of(pod) for pod in pods if node_of(pod) == node]:
+                return f"it still has pod {some_of(names)}"
         fenced = self._cluster_state.membership(node) is MembershipState.FENCED and not self._fences.cleared(node)
         away = fenced and self._observations.node_object(node) is not None
         return why_kept(node, running_on(self._cluster.cib(), node, int(self._now())), away=away)

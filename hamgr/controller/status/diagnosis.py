@@ -33,7 +33,7 @@ from hamgr.doctor.checks import (
     run_checks,
 )
 from hamgr.doctor.facts import Facts, take_survey
-from hamgr.doctor.protected import check_labels, find_unprotected, list_unprotected
+from hamgr.doctor.protected import check_labels, find_applications, find_unprotected, list_unprotected
 from hamgr.doctor.rehearsal import Rehearsal
 from hamgr.doctor.resets import check_resetters
 from hamgr.doctor.subject import Subject, group_by_id
@@ -77,6 +77,9 @@ class Doctor:
             candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
             refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}
             others = (*check_labels(catalog), *find_unprotected(catalog, self.parts.settings.namespace, refused))
+            others += tuple(
+                find_applications(kube, catalog, (each.namespace for each in facts.subjects if each.volumes))
+            )
             results.append(CheckResult("unprotected workloads", others))
         return replace(grade_results(results, fails_doctor), servers=tuple(servers), candidates=candidates)
 

@@ -20,7 +20,8 @@ from hamgr.controller.upkeep.attachers import AttacherReplacement
 )
 def test_the_node_is_tainted_before_a_replaceable_attacher_is_deleted(image, flag, owner, is_allowed, is_replaced):
     container, steps = {"name": "main", "image": image, "args": [flag]}, []
-    pod = {"metadata": {"name": "csi", "ownerReferences": [{"kind": owner}]}, "spec": {"containers": [container]}}
+    metadata = {"name": "csi", "namespace": "kube-system", "ownerReferences": [{"kind": owner}]}
+    pod = {"metadata": metadata, "spec": {"containers": [container]}}
     kube = SimpleNamespace(
         pages=lambda _path, field_selector: [SimpleNamespace(items=[pod] * (field_selector == "spec.nodeName=n1"))],
         post=lambda *_: {"status": {"allowed": is_allowed}},

@@ -91,7 +91,7 @@ def test_without_hamgr_the_doctor_gives_a_verdict_ends_with_the_values_and_fails
         "two nodes for hamgrd",
     ]
     assert report.endswith(values)
-    unset = {"replaceAttacher": False, "attacherLease": "", "powerFence": ""}
+    unset = {"replaceAttacher": False, "attacherLease": "", "replaceDns": False, "powerFence": ""}
     chosen = {"profile": "light", "protectOnly": True, "namespaces": ["default"], "resetConnections": True}
     assert yaml.safe_load(values) == chosen | unset
 

@@ -1,0 +1,166 @@
+"""Protected Deployments without a disk, and DNS pods, on a node that dies."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from fixtures.protected_world import READY
+from fixtures.sick_world import DB, SickWorld
+
+from hamgr.api.incident import text_of
+from hamgr.controller.fencing.protected_targets import describe_protected, make_current_judge
+from hamgr.controller.protection.diskless import DisklessPods
+from hamgr.controller.protection.journal import Journal
+from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
+from hamgr.doctor.subject import describe_protected as describe_subjects
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.nodes import FENCED, has_taint
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD, SERVICE
+from hamgr.protection.workloads import PROTECTED
+
+SHOP = "default/deployment/shop"
+
+
+class ShopWorld(SickWorld):
+    """The Deployment shop has pod shop-1 on n2. deleted: the name and grace period of each deleted pod."""
+
+    def __init__(self, text="", **spec):
+        self.deleted, self.is_back, self.refused = [], False, ()
+        super().__init__(text)
+        template = {"metadata": {}, "spec": {"containers": [{"name": "main", "image": "shop"}], **spec}}
+        self.labelled.put(
+            DEPLOYMENT, {"metadata": {"name": "shop", "labels": PROTECTED}, "spec": {"template": template}}
+        )
+        self.add_pod("shop", 1, "n2", READY)
+        self.pass_time()
+
+    def lead(self):
+        super().lead()
+        kube = SimpleNamespace(
+            get=lambda path: self.kube.find(NODE, path.rpartition("/")[2]),
+            patch_merge=lambda path, patch: self.kube.change(NODE, path.rpartition("/")[2], spec=patch["spec"]),
+            delete=self._delete,
+        )
+        self.replacement = ListedPodReplacement(kube, lambda _node: self.is_back)
+        journal = Journal(self.parts, lambda *_: None)
+        self.diskless = DisklessPods(self.parts, self.leader, self.catalog, journal, self.replacement)
+
+    def advance(self, seconds=0.2):
+        super().advance(seconds)
+        self.diskless.advance()
+        self.replacement.run_once()
+
+    def _delete(self, path, uid, grace):
+        namespace, _, name = path.split("/")[-3:]
+        if name in self.refused:
+            raise Forbidden(403, "Forbidden", "a webhook says no")
+        pod = self.kube.get(POD, name, namespace)
+        assert has_taint(self.kube.find(NODE, pod["spec"]["nodeName"]), FENCED)
+        self.deleted.append((name, grace))
+        self.kube.put(POD, pod | {"metadata": pod["metadata"] | {"deletionTimestamp": text_of(self.time + grace)}})
+
+    def read_reason(self):
+        return self.diskless.describe()[SHOP][0][1].reason
+
+
+@pytest.fixture
+def world():
+    return ShopWorld()
+
+
+@pytest.mark.parametrize("is_leader_new", [False, True])
+def test_its_pod_is_deleted_without_force_after_ten_seconds_of_silence_and_the_outage_is_recorded(world, is_leader_new):
+    world.crash("n2")
+    world.pass_time(4)
+    assert (world.deleted, world.read_reason()) == ([], "node n2 still has time to return")
+    if is_leader_new:
+        world.lead()
+    world.pass_time(6.5)
+    assert world.deleted == [("shop-1", 30)]
+    world.add_pod("shop", 2, "n1", READY)
+    world.pass_time(1)
+    (incident,) = world.list_incidents()
+    assert [(each.resource, bool(each.until)) for each in incident.outages] == [(SHOP, True)]
+    assert (incident.data_certain, "may have kept running" in incident.data) == (False, True)
+    assert world.diskless.describe() == {}
+
+
+def test_fencing_wait_sets_the_time():
+    world = ShopWorld("fencing: {wait: 0s}\n")
+    world.crash("n2")
+    world.pass_time(1)
+    assert world.deleted == [("shop-1", 30)]
+
+
+def test_its_pod_stays_if_the_kubelet_answers_just_before_the_deletion(world):
+    world.crash("n2")
+    world.is_back = True
+    world.pass_time(20)
+    assert (world.deleted, has_taint(world.kube.find(NODE, "n2"), FENCED)) == ([], False)
+
+
+def test_its_pod_stays_while_a_guard_holds_the_fence_of_its_node(world):
+    world.refusals["n2"] = "maintenance"
+    world.crash("n2")
+    world.pass_time(20)
+    assert (world.deleted, "maintenance" in world.read_reason()) == ([], True)
+
+
+@pytest.mark.parametrize(
+    ("spec", "words"),
+    [
+        ({"volumes": [{"name": "files", "nfs": {"server": "nas", "path": "/"}}]}, "could keep writing to volume files"),
+        ({"tolerations": [{"operator": "Exists"}]}, "Narrow its tolerations"),
+        ({"nodeSelector": {"pool": "gone"}}, "no node but n2"),
+    ],
+)
+def test_its_pod_stays_if_a_replacement_would_be_unsafe_or_useless(spec, words):
+    world = ShopWorld(**spec)
+    world.crash("n2")
+    world.pass_time(20)
+    assert (world.deleted, words in world.read_reason()) == ([], True), world.read_reason()
+
+
+def test_the_loss_of_one_replica_is_no_outage_and_its_pod_leaves_the_service_even_without_a_spare_node():
+    world = ShopWorld(nodeSelector={"pool": "gone"})
+    world.add_pod("shop", 2, "n1", READY)
+    world.crash("n2")
+    world.pass_time(12)
+    assert (world.deleted, world.diskless.describe()) == ([("shop-1", 30)], {})
+
+
+def test_a_refused_deletion_is_reported_and_keeps_no_other_pod_there(world):
+    world.add_pod("shop", 2, "n2", READY)
+    world.refused = {"shop-1"}
+    world.crash("n2")
+    world.pass_time(12)
+    assert (world.deleted, [each.code for each in world.diskless.findings]) == ([("shop-2", 30)], ["pod-not-replaced"])
+
+
+def test_it_is_no_part_of_the_fence_of_a_database_and_does_not_delay_that(world):
+    world.add_pod("shop", 2, "n3", READY)
+    assert [each.name for each in describe_protected(world.parts, "n3")] == [DB]
+    world.crash("n3")
+    world.pass_time(1)
+    assert (len(world.fencer.running), world.deleted) == (1, [])
+
+
+def test_the_doctor_judges_it_on_each_of_its_nodes(world):
+    world.add_pod("shop", 2, "n3", READY)
+    judge, catalog = make_current_judge(world.parts, world.kube), world.catalog
+    subjects = describe_subjects(judge, catalog.list_workloads(), catalog.list_placements())
+    assert [(each.id, each.node) for each in subjects] == [(DB, "n3"), (SHOP, "n2"), (SHOP, "n3")]
+
+
+@pytest.mark.parametrize("replaces_dns", [False, True])
+def test_of_the_pods_in_kube_system_only_those_of_the_dns_service_are_replaced_and_only_on_request(world, replaces_dns):
+    object.__setattr__(world.parts, "settings", replace(world.parts.settings, replaces_dns=replaces_dns))
+    spec = {"selector": {"app": "dns"}, "ports": [{"port": 53}]}
+    world.kube.put(SERVICE, {"metadata": {"name": "names", "namespace": "kube-system"}, "spec": spec})
+    for name, app, kind in (("dns", "dns", "ReplicaSet"), ("cache", "dns", "DaemonSet"), ("other", "x", "ReplicaSet")):
+        owner = {"kind": kind, "name": name, "controller": True}
+        metadata = {"name": name, "namespace": "kube-system", "labels": {"app": app}, "ownerReferences": [owner]}
+        world.kube.put(POD, {"metadata": metadata, "spec": {"nodeName": "n2", "containers": []}, "status": READY})
+    world.crash("n2")
+    world.pass_time(12)
+    assert world.deleted == [("shop-1", 30)] + [("dns", 30)] * replaces_dns
