@@ -10,6 +10,7 @@ from hamgr.doctor.facts import Facts
 from hamgr.doctor.services import check_load_balancer
 from hamgr.fencer.obstacles import beside_claims
 from hamgr.kube.cache import Cache
+from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     DEPLOYMENT,
@@ -81,8 +82,11 @@ def find_unprotected(catalog: Catalog, own_namespace: str, refused: Collection[s
 
 def find_applications(kube: Kube, catalog: Catalog, databases: Iterable[str]) -> Iterator[Finding]:
     """Yield the Deployments without a disk that could be protected in these namespaces. Raises KubeError."""
-    for namespace in () if catalog.is_forbidden else sorted(set(databases)):
-        listed = kube.list(DEPLOYMENT.collection(namespace)).items
+    for namespace in sorted(set(databases)):
+        try:
+            listed = kube.list(DEPLOYMENT.collection(namespace)).items
+        except (Forbidden, NotFound):  # `find_unprotected` reports the missing right
+            continue
         others = (Workload(DEPLOYMENT, obj, ()) for obj in listed if LABEL_PROTECT not in labels_of(obj))
         for each in (each for each in others if each.replicas and each.is_diskless(catalog.cache)):
             is_ours = is_adopted(each.obj) or labels_of(each.obj).get("app.kubernetes.io/name") == "hamgr"

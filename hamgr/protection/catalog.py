@@ -87,11 +87,15 @@ class Catalog:
 
     def watch_diskless_pods(self) -> None:
         """Have the cache keep their pods even while nothing reads the catalog, so that a new leader knows them."""
-        self._labelled.subscribe(lambda kind, change, obj, _old: self._follow_pods(kind, obj, change != "DELETED"))
+
+        def note_change(kind: Kind, change: str, obj: Obj, _old: Obj | None) -> None:
+            self._follow_pods(kind, obj, exists=change != "DELETED")
+
+        self._labelled.subscribe(note_change)
         for obj in self._labelled.list(DEPLOYMENT):
             self._follow_pods(DEPLOYMENT, obj)
 
-    def _follow_pods(self, kind: Kind, obj: Obj, exists: bool = True) -> bool:
+    def _follow_pods(self, kind: Kind, obj: Obj, *, exists: bool = True) -> bool:
         """Return whether the cache has the workload's pods. It keeps those with a claim anyway."""
         if kind is not DEPLOYMENT:
             return True

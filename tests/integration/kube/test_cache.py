@@ -290,3 +290,20 @@ def test_what_is_long_and_read_by_nobody_is_not_kept(kube: Kube, open_cache: Cal
     (kept,) = cache.list(NODE)
     assert kept["metadata"]["labels"] == whole["metadata"]["labels"]
     assert not {"managedFields", "images"} & {*kept["metadata"], *kept["status"]}
+
+
+def test_the_pods_of_a_followed_deployment_are_listed_at_once_and_kept_from_then_on(kube, open_cache):
+    def create(deployment, name):
+        owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": f"{deployment}-abc", "uid": "1"}
+        metadata = {"labels": {"pod-template-hash": "abc"}, "ownerReferences": [owner | {"controller": True}]}
+        kube.post(PODS, others(name) | {"metadata": {"name": name, **metadata}})
+
+    create("shop", "before")
+    cache = open_cache(kube, kinds=(POD,), window_s=600)
+    assert cache.wait_synced(30)
+    assert cache.list(POD) == []
+    wait_until(lambda: cache.follow_pods("default", "shop"), 10)
+    create("other", "unwanted")
+    create("shop", "later")
+    assert cache.wait_for(lambda: cache.get(POD, "later", "default"), 10)
+    assert ([name_of(each) for each in cache.list(POD)], cache.trouble(POD)) == (["before", "later"], None)
