@@ -149,6 +149,7 @@ def test_the_commented_example_shows_the_defaults(tmp_path):
 # --- every setting reaches something -------------------------------------------------------------------------------
 
 OTHERS = {
+    "reset-connections": True,
     "cluster": "other",
     "node": "n9",
     "etcd.endpoints": ["https://127.0.0.9:2379"],
