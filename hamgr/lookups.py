@@ -8,6 +8,7 @@ more. The system's resolver does all of them, with its search list and hosts fil
 from __future__ import annotations
 
 import queue
+import re
 import socket
 import threading
 import time
@@ -17,12 +18,15 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from ipaddress import ip_address
 from math import inf
+from pathlib import Path
 from typing import Any
 
 # A name at the third search domain needs three answers in a row, which one lookup in eight gets from two pods.
 _WAVES = (1, 3, 12, 16, 16, 16)
 _WAVE_S = 0.5
 _FRESH_S = 10.0
+_RESOLV_CONF = Path("/etc/resolv.conf")
+_POD_SEARCH = re.compile(r"^search\s+(\S+\.svc\.(\S+)\s+svc\.\2)\s+\2([ \t].*)?$", re.MULTILINE)
 
 _getaddrinfo = socket.getaddrinfo
 _spare_threads = threading.Semaphore(256)
@@ -65,6 +69,19 @@ def remember_addresses(host: str, addresses: Sequence[str]) -> None:
 def replace_resolver() -> None:
     """Make all libraries use `find_addresses`. Only for a process that does one job."""
     socket.getaddrinfo = _resolve
+
+
+def list_hurried_environments() -> list[dict[str, str]]:
+    """Return variables with which another program's lookups give up after a second, to be used in turn.
+
+    In a pod, the second set searches the cluster's domain first, so that NAME.NAMESPACE.svc needs only one answer.
+    """
+    short = {"RES_OPTIONS": "timeout:1 attempts:1"}
+    with suppress(OSError):
+        if search := _POD_SEARCH.search(_RESOLV_CONF.read_text(errors="replace")):
+            services, cluster, others = search.groups("")
+            return [short, short | {"LOCALDOMAIN": " ".join([cluster, *services.split(), *others.split()])}]
+    return [short]
 
 
 def _resolve(host: Any, port: Any, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0) -> list[Any]:

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
+from itertools import cycle
 from typing import Any
 from urllib.request import getproxies
 
@@ -22,7 +23,7 @@ from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
 from hamgr import __version__
-from hamgr.lookups import find_addresses, recall_addresses
+from hamgr.lookups import find_addresses, list_hurried_environments, recall_addresses
 from hamgr.masking import hide_url_tokens
 from hamgr.program import call_program
 
@@ -31,7 +32,6 @@ _COMPLAINT = 300  # characters of what a program says on standard error
 _ATTEMPT_S = 10.0
 _FAILED_FOR_NOW = frozenset((408, 425, 429))
 _APPRISE_START_S = 5.0
-_SHORT_LOOKUPS = {"RES_OPTIONS": "timeout:1 attempts:1"}
 _LOOKUP_PAUSE_S = 0.2
 _LOOKUP_FAILED = re.compile(r"name resolution|name or service not known|(not|unable to) resolve", re.IGNORECASE)
 # Without further parameters, with which the author of a cluster file could make Apprise read a local file.
@@ -58,10 +58,10 @@ def run(program: str, variables: Mapping[str, str], timeout_s: float, hurry_s: f
 
     hurry_s: for so long, its lookups give up after a second, and it is run again at once if it says that one failed.
     """
-    until = time.monotonic() + hurry_s
+    until, environments = time.monotonic() + hurry_s, cycle(list_hurried_environments())
     while time.monotonic() < until:
         try:
-            return _run_once(program, {**variables, **_SHORT_LOOKUPS}, timeout_s)
+            return _run_once(program, {**variables, **next(environments)}, timeout_s)
         except NotDelivered as error:
             if not _LOOKUP_FAILED.search(str(error)):
                 raise

@@ -107,3 +107,12 @@ def test_an_unknown_service_is_reported_without_its_token(sender, tmp_path):
     (tmp_path / "url").write_text(f"nosuch://{TOKEN}")
     configure(sender, f"file:{tmp_path}/url")
     assert send_test(sender) == "nosuch://*** is not a valid URL of a service that Apprise knows"
+
+
+@pytest.mark.parametrize(("name", "result"), [("hooks.slack.com", "delivered"), ("other.example", "cannot be trusted")])
+def test_a_webhooks_certificate_must_be_for_its_name_and_not_its_address(sender, tmp_path, monkeypatch, name, result):
+    monkeypatch.setattr("hamgr.alerts.delivery.find_addresses", lambda _: ["::1", "127.0.0.1"])
+    with ChatServer(tmp_path) as server:
+        configure(sender, f"https://{name}:{server.server_port}/hook?x=1", meta={"timeout": "1s"})
+        assert result in send_test(sender)
+    assert [path for path, _ in server.posted] == ["/hook?x=1"] * (result == "delivered")

@@ -95,3 +95,17 @@ def test_the_power_fence_does_not_wait_for_a_dead_dns_pod(request, tmp_path, mon
         agent = Path(sys.executable).with_name("fence_hamgr_cloud")
         subprocess.run([agent], input=text, text=True, timeout=90, check=True)
         assert cloud.switched == [("stop", "n1")]
+
+
+@pytest.mark.parametrize(
+    ("search", "reordered"),
+    [
+        ("a.svc.k8s.local svc.k8s.local k8s.local", ["k8s.local a.svc.k8s.local svc.k8s.local"]),
+        ("a.svc.k8s svc.k8s k8s ec2.internal", ["k8s a.svc.k8s svc.k8s ec2.internal"]),
+        ("example.com example.org", []),
+    ],
+)
+def test_only_a_pods_search_list_is_reordered_for_a_programs_second_run(tmp_path, monkeypatch, search, reordered):
+    (tmp_path / "resolv.conf").write_text(f"search {search}\nnameserver 127.0.0.1\n")
+    monkeypatch.setattr(lookups, "_RESOLV_CONF", tmp_path / "resolv.conf")
+    assert [each.get("LOCALDOMAIN") for each in lookups.list_hurried_environments()] == [None, *reordered]
