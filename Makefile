@@ -59,7 +59,7 @@ test-extended: setup-tests ## what CI runs besides: more seeds and end-to-end st
 test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-local-examples ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
+test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup buildah:buildah mmdebstrap:mmdebstrap update-ca-certificates:ca-certificates
 	@tools/setup-servers
@@ -85,6 +85,19 @@ test-sick-nodes: setup-real ## on a real Kubernetes: databases on nodes that are
 
 test-everyday-events: setup-real ## on a real Kubernetes: backups, restores, restarts and other events that must move no database (about 9 minutes)
 	tools/test-real -s tests/real/test_everyday_events.py $(PYTEST_ARGS)
+
+.PHONY: setup-drivers test-drivers
+# A library has no command that tools/setup could look for.
+setup-drivers: setup
+	@tools/setup go:golang-go javac:default-jdk-headless node:nodejs npm:npm php:php-cli \
+	  $(if $(wildcard /usr/lib/php/*/pdo_mysql.so),,pdo_mysql:php-mysql) \
+	  $(if $(wildcard /usr/share/gocode/src/github.com/go-sql-driver/mysql),,go-sql-driver:golang-github-go-sql-driver-mysql-dev) \
+	  $(if $(wildcard /usr/share/java/mariadb-java-client.jar),,mariadb-java-client:libmariadb-java) \
+	  $(if $(wildcard /usr/share/java/HikariCP.jar),,HikariCP:libhikaricp-java)
+	@test -d build/drivers/node_modules/mysql2 || npm install --silent --ignore-scripts --prefix build/drivers mysql2
+
+test-drivers: setup-drivers ## the timeouts of docs/clients.md with JDBC, SQLAlchemy, Go, Node and PHP; prints when each writes again (root)
+	$(BIN)/pytest -qs tests/integration/clients $(PYTEST_ARGS)
 
 .PHONY: test-pythons lint-workflows dist
 test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge (SIMULATIONS=: with the simulations)
