@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import time
 from base64 import b64decode
 from collections.abc import Callable
@@ -13,6 +14,7 @@ from typing import Any, TypeVar
 import pymysql
 import yaml
 from cloud_plan import ETCD, STORAGE_S, Setup
+from cloud_pool import PoolWriter
 from hamgr_sandbox.chart import NAMESPACE, apply_objects, install_chart, run_plugin
 from hamgr_sandbox.chart_etcd import ChartEtcd
 from hamgr_sandbox.cluster import Sandbox
@@ -37,6 +39,7 @@ from hamgr.kube.objects import (
     POD,
     ROLE_ACTIVE,
     SECRET,
+    SERVICE,
     Obj,
     is_terminating,
     name_of,
@@ -49,6 +52,7 @@ from hamgr.store.eventlog import EVENTS
 PATIENCE_S = 240.0
 _POLL_S = 0.5
 _RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"}
+_RESETTERS = "app.kubernetes.io/component=resetter"
 _BASELINES = ("taint", "plain")
 
 T = TypeVar("T")
@@ -117,6 +121,7 @@ class CloudCluster(DemoCluster):
         if self.setup.profile:
             more = ["--set=replaceAttacher=true,attacherLease=attacher"] if self.setup.has_attacher_pod else []
             more += [f"--set=fencing.wait={self.setup.wait}"] if self.setup.wait else []
+            more += ["--set=resetConnections=true"] if self.setup.resets_connections else []
             install_chart(self.sandbox, f"--set=etcd.size=1Gi,profile={self.setup.profile}", *more)
             wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
             say("hamgr is installed")
@@ -197,6 +202,21 @@ class CloudCluster(DemoCluster):
     def find_address(self, system: str) -> tuple[str, int] | None:
         return self.sandbox.load_balancer_address(REPLICATED.service if system == "pair" else system)
 
+    def make_pool_writer(self, system: str) -> PoolWriter:
+        """Return a writer in a new pod, which is not on the system's node."""
+        wait_for(self.quiet, "a quiet cluster")
+        node = min(set(self.sandbox.node_names) - {wait_for(lambda: self.find_host(system), "the database")})
+        command = ["sleep", str(time.time_ns() // 1000)]  # which also identifies its process
+        container = {"name": "main", "image": "mariadb:10.11", "command": command}
+        metadata = {"generateName": "application-", "namespace": "default"}
+        spec = {"nodeName": node, "containers": [container], "restartPolicy": "Never"}
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+        self.request("post", POD.collection("default"), pod)
+        search = ["pgrep", "--exact", "--full", " ".join(command)]
+        pid = wait_for(lambda: subprocess.run(search, capture_output=True, check=False).stdout, "the application's pod")
+        address = self.request("get", SERVICE.path(system, "default"))["spec"]["clusterIP"]
+        return PoolWriter(int(pid), address, self.password)
+
     def set_out_of_service(self, node: str, *, present: bool) -> None:
         kept = [each for each in taints(self.request("get", NODE.path(node))) if each["key"] != OUT_OF_SERVICE]
         added = [{"key": OUT_OF_SERVICE, "value": "nodeshutdown", "effect": "NoExecute"}] if present else []
@@ -218,8 +238,13 @@ class CloudCluster(DemoCluster):
             and ("pair" not in self.running or REPLICATED.is_whole(status))
             and ("adopted" not in self.running or any(each.warm for each in status.leaves() if each.id == "adopted"))
             and not self.pods(LABEL_PULLS_FOR)
+            and (not self.setup.resets_connections or self._count_resetters() == len(nodes))
             and (self.setup.profile != "etcd" or all(self.etcd.read(node, "leader") for node in nodes))
         )
+
+    def _count_resetters(self) -> int:
+        found = self.sandbox.request("get", POD.collection(NAMESPACE), labelSelector=_RESETTERS)
+        return sum(map(is_ready, found["items"]))
 
     def list_leaders(self, node: str) -> set[str]:
         found = {"hamgr": self.leader() == node, "etcd": self.setup.profile == "etcd" and self.etcd.is_leader(node)}

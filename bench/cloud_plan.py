@@ -17,13 +17,17 @@ class Setup(NamedTuple):
     nodes: int = 3
     has_attacher_pod: bool = False
     wait: str = ""
+    resets_connections: bool = False
 
 
 ETCD, LIGHT, PLAIN = Setup("etcd"), Setup("light"), Setup("", 2)
 
 
 class Case(NamedTuple):
-    """leaders: those on the lost node. versus: the case that it is compared with."""
+    """leaders: those on the lost node. versus: the case that it is compared with.
+
+    has_pool: its client is a default pool behind kube-proxy. stays_down: for longer than the benchmark waits.
+    """
 
     title: str
     setup: Setup
@@ -32,6 +36,8 @@ class Case(NamedTuple):
     leaders: frozenset[str] = frozenset()
     is_one_way: bool = False
     needs_new_node: bool = False
+    has_pool: bool = False
+    stays_down: bool = False
 
 
 CASES = {
@@ -39,14 +45,22 @@ CASES = {
     "adopted": Case("Adopted", ETCD, "adopted"),
     "protected": Case("Protected", ETCD),
     "no-wait": Case("Protected, fencing.wait: 0s", Setup("etcd", wait="0s"), versus="protected"),
+    "pool-reset": Case(
+        "Protected, default pool, resetConnections",
+        Setup("etcd", resets_connections=True),
+        versus="protected",
+        has_pool=True,
+    ),
+    "pool": Case("Protected, default pool", ETCD, has_pool=True, stays_down=True),
     "leaders": Case("Protected, with both leaders", ETCD, versus="protected", leaders=frozenset({"hamgr", "etcd"})),
     "one-way": Case("Protected, inbound packets dropped", ETCD, versus="protected", is_one_way=True),
     "light": Case("Protected, light profile", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
     "attacher": Case("Light, with the only attacher", Setup("light", 2, has_attacher_pod=True), versus="light"),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
-    "plain": Case("Plain Deployment", PLAIN, "plain"),
+    "plain": Case("Plain Deployment", PLAIN, "plain", stays_down=True),
 }
+CHARTED = ("pair", "adopted", "protected", "no-wait", "pool-reset", "pool", "taint", "plain")  # a user's choices
 
 
 def plan_faults(missing: dict[str, int]) -> Iterator[tuple[str, ...]]:

@@ -8,10 +8,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from statistics import median
 
-from cloud_plan import CASES, STORAGE_S
+from cloud_plan import CASES, CHARTED, STORAGE_S
 
 _COLORS = {"pair": "#1b7837", "adopted": "#2166ac", "protected": "#67a9cf", "taint": "#888888", "plain": "#cccccc"}
-_LEFT, _BARS, _ROW = 240, 380, 22
+_LEFT, _BARS, _ROW = 270, 380, 22
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +31,7 @@ class Run:
 
     @property
     def passed(self) -> bool:
-        return self.intact and (self.recovered or self.case == "plain")
+        return self.intact and (self.recovered or CASES[self.case].stays_down)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,8 @@ def list_report_lines(bars: Mapping[str, Bar], runs: Sequence[Run]) -> Iterator[
 
 
 def draw_chart(bars: Mapping[str, Bar]) -> str:
-    """Return an SVG with a bar for each case, and a mark at its floor."""
+    """Return an SVG with a bar for each case that users choose between, and a mark at its floor."""
+    bars = {name: bar for name, bar in bars.items() if name in CHARTED} or bars
     scale, y = _BARS / max(bar.most_s for bar in bars.values()), 2 * _ROW
     legend = f"Disks detach in {STORAGE_S:g} s and attach in {STORAGE_S:g} s. The mark adds only MariaDB's own start."
     parts = [

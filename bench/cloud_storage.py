@@ -49,11 +49,11 @@ def say(text: str) -> None:
 class Client:
     """Writes to one system during one crash."""
 
-    def __init__(self, cluster: CloudCluster, system: str) -> None:
-        self.system = system
+    def __init__(self, cluster: CloudCluster, case: Case) -> None:
+        self.case, self.system = case, (system := case.system)
         self._connect = partial(cluster.connect_to, *wait_for(lambda: cluster.find_address(system), "an address"))
         self._query(*CREATE, f"DELETE FROM {Writer.TABLE}")
-        self.writer = Writer(self._connect)
+        self.writer = cluster.make_pool_writer(system) if case.has_pool else Writer(self._connect)
 
     def has_written(self, since: float) -> bool:
         return sum(row.at > since for row in self.writer.acknowledged()) >= _ROWS_AFTER
@@ -120,13 +120,14 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
     """Take away the systems' host, wait for their writes, bring it back, and audit their rows."""
     case, sandbox = CASES[names[0]], cluster.sandbox
     _start_systems(cluster, {CASES[name].system for name in names})
-    clients = [Client(cluster, CASES[name].system) for name in names]
+    clients = [Client(cluster, CASES[name]) for name in names]
     with ExitStack() as stack:
         if case.needs_new_node:
             _leave_only_a_new_node(cluster, case.system, stack)
         for client in clients:
             client.writer.start()
             stack.callback(client.writer.stop)
+            wait_for(client.writer.acknowledged, "the first row")
         host = wait_for(lambda: _arrange(cluster, case), "a quiet cluster with the leaders in place")
         load, cluster.survivor = os.getloadavg()[0], min(set(sandbox.node_names) - {host})
         if case.is_one_way:
@@ -138,12 +139,14 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
             cluster.set_out_of_service(host, present=True)
             stack.callback(cluster.set_out_of_service, host, present=False)
         for client in clients:
-            deadline = lost + (cap_s if client.system == "plain" else PATIENCE_S)
+            deadline = lost + (cap_s if client.case.stays_down else PATIENCE_S)
             while not client.has_written(lost) and time.monotonic() < deadline:
                 time.sleep(0.1)
             client.writer.stop()
         steps = _list_steps(cluster, time.time() - (time.monotonic() - lost))
         ended = time.monotonic()
+        if case.has_pool and cluster.find_host(case.system) in ("", host):
+            raise NotInTime("the database was not back when its pool was given up: raise --cap")
     for name, client in zip(names, clients, strict=True):
         rows, has_recovered = client.writer.acknowledged(), client.has_written(lost)
         outage = longest_outage(rows, lost, rows[-1].at if has_recovered else ended, client.writer.interval_s)
@@ -152,9 +155,9 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
 
 
 def _run_missing(options: argparse.Namespace, runs: list[Run], saved: Path) -> None:
-    """The plain Deployment gets one crash, since it stays down for longer than the benchmark waits."""
+    """A case that stays down gets one crash."""
     done = Counter(run.case for run in runs)
-    wanted = {name: 1 if name == "plain" else options.runs for name in CASES if name in (options.cases or CASES)}
+    wanted = {name: 1 if CASES[name].stays_down else options.runs for name in CASES if name in (options.cases or CASES)}
     faults = plan_faults({name: count - done[name] for name, count in wanted.items()})
     for setup, own in groupby(faults, lambda names: CASES[names[0]].setup):
         cluster = CloudCluster(options.dir.resolve() / "sandbox", setup)
@@ -188,7 +191,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)}; default: all")
     parser.add_argument("--runs", type=int, default=5, help="faults for each case")
-    parser.add_argument("--cap", type=float, default=120.0, help="seconds to wait for the plain Deployment")
+    parser.add_argument("--cap", type=float, default=120.0, help="seconds to wait in the cases plain and pool")
     parser.add_argument("--dir", type=Path, default=Path("build/cloud"))
     parser.add_argument("--chart", type=Path, default=Path("docs/failover.svg"))
     parser.add_argument("--resume", action="store_true", help="keep the saved runs, and add the missing ones")
