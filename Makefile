@@ -89,7 +89,7 @@ test-everyday-events: setup-real ## on a real Kubernetes: backups, restores, res
 .PHONY: setup-drivers test-drivers
 # A library has no command that tools/setup could look for.
 setup-drivers: setup
-	@tools/setup go:golang-go javac:default-jdk-headless node:nodejs npm:npm php:php-cli \
+	@tools/setup go:golang-go java:default-jdk-headless javac:default-jdk-headless node:nodejs npm:npm php:php-cli \
 	  $(if $(wildcard /usr/lib/php/*/pdo_mysql.so),,pdo_mysql:php-mysql) \
 	  $(if $(wildcard /usr/share/gocode/src/github.com/go-sql-driver/mysql),,go-sql-driver:golang-github-go-sql-driver-mysql-dev) \
 	  $(if $(wildcard /usr/share/java/mariadb-java-client.jar),,mariadb-java-client:libmariadb-java) \
