@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 import sqlalchemy
 from fixtures.protected_campaign.cluster import CampaignCluster
-from fixtures.sick_nodes import MARIADB
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.cli.incident import read_incidents
@@ -88,8 +87,13 @@ def make_client(name, inbox, sleep_s):
 
 
 def make_database():
-    probe = {"readinessProbe": {"tcpSocket": {"port": 3306}, "periodSeconds": 1}}
-    claim, service, deployment = make_deployment("mariadb", MARIADB | probe)
+    container = {
+        "image": "mariadb:1",
+        "env": [{"name": "MARIADB_ROOT_PASSWORD", "value": "change-me"}],
+        "volumeMounts": [{"name": "data", "mountPath": "/var/lib/mysql"}],
+        "readinessProbe": {"tcpSocket": {"port": 3306}, "periodSeconds": 1},
+    }
+    claim, service, deployment = make_deployment("mariadb", container)
     claim["spec"]["resources"]["requests"]["storage"], service["spec"]["ports"] = "512Mi", [{"port": 3306}]
     return [claim, service, deployment]
 
