@@ -204,7 +204,8 @@ class ServiceWatch:
             is_sound = False
             self._unserved_at[workload.id, claim] = since = unserved_at.get((workload.id, claim), now)
             if last is not None:
-                last.is_confirmed |= self.sightings.find_reached_run(last.pod) is not None
+                if (reached := self.sightings.find_reached_run(last.pod)) is not None:
+                    last.is_confirmed, last.restarts = True, max(last.restarts, reached)
                 last.has_failed |= same is not None and not is_terminating(same)
                 last.end_run(now)
             if any(node_of(pod) in dead_nodes for pod in users):
@@ -231,7 +232,8 @@ class ServiceWatch:
             starts = (each.running_since for each in list_servers(pod))
             service.since = max(filter(None, starts), default=self._parts.now())
         service.pod, service.has_failed = pod, False
-        service.is_confirmed |= is_probed(pod)
+        if is_probed(pod):
+            service.is_confirmed, service.restarts = True, count_restarts(pod)  # this restart has not failed
         return True
 
     def _describe_end(self, workload: Workload, served: Obj, pod: Obj | None, since: float) -> Interruption | None:

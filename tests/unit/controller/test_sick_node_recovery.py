@@ -327,6 +327,14 @@ def crash_once_with_a_noisy_log(world):
     world.back_off(restarts=1, message="chmod: changing permissions of '/run': Read-only file system")
 
 
+def stop_the_server_by_hand_three_times(world):
+    for restarts in (1, 2, 3):
+        world.run_server(restarts=restarts)
+        world.pass_time(15)
+        world.back_off(restarts=restarts, exitCode=0)
+        world.pass_time(5)
+
+
 def crash_a_sidecar(world):
     world.add_sidecar({"waiting": {"reason": "CrashLoopBackOff"}}, 9)
 
@@ -404,6 +412,7 @@ def fail_a_probe_with_a_short_grace_period(world):
         restore_with_closed_port,
         complain_of_another_mount,
         crash_once_with_a_noisy_log,
+        stop_the_server_by_hand_three_times,
         crash_a_sidecar,
         crash_a_sidecar_and_then_the_server_once,
         crash_a_writer_beside_a_reader,
