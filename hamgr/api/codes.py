@@ -13,6 +13,7 @@ ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
+NO_DISK = "no-disk"
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,7 +156,8 @@ _NOTICES = """
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
     connections-not-reset
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
-    events-unseen network-policies-unseen no-write-probe node-condition unprotected-application store-not-restorable
+    events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
+    no-disk store-not-restorable
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

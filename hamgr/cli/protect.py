@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.adoption.workload import Patch
+from hamgr.api.codes import NO_DISK
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
@@ -37,7 +38,6 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.sick_taint import find_sick_taint
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
-from hamgr.kube.volumes import claims_of
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
     ANNOTATION_UNPROTECTED,
@@ -52,10 +52,6 @@ from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
 _NOTICE_S = 30.0
-_DISKLESS = (
-    "has no disk. When its node has been silent for 10 s, or for fencing.wait, hamgr deletes its pods there, and "
-    "Kubernetes replaces them. During a partition, the old process may still run beside its replacement."
-)
 _OFFER_RECREATE = (
     "With its strategy RollingUpdate, an upgrade can run two servers on the disk, or hang and block failovers. "
     "Also set the strategy Recreate? Nothing restarts now; later upgrades stop the old pod first."
@@ -192,9 +188,7 @@ def protect(
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                 click.echo(f"{script}\n", err=True)
             raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
-        is_diskless = kind is DEPLOYMENT and not claims_of(obj["spec"]["template"])
-        if is_diskless:
-            click.echo(f"{name} {_DISKLESS}\n", err=True)
+        is_diskless = any(each.code == NO_DISK for each in diagnosis.findings)
         may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
         annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
         annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})

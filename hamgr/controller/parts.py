@@ -18,6 +18,7 @@ from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.executor.registry import Registry
 from hamgr.fencer.devices.health import DeviceHealth
+from hamgr.kube.objects import Obj
 from hamgr.kube.occupancy import Occupancy
 from hamgr.protection.catalog import Catalog
 
@@ -51,6 +52,7 @@ class Parts:
     rehearsed: dict[str, tuple[Finding, ...]] = field(default_factory=dict)  # by `Rehearsals`; for any thread
     tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy
+    abandoned: list[Obj] = field(default_factory=list)  # by `DisklessPods`: deleted pods whose nodes are still dead
     unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
     store_delay_s: Callable[[], float] = float  # as `Store.delay_s`
 

@@ -41,7 +41,8 @@ def check_settings(facts: Facts) -> Iterator[Finding]:
         if service["spec"].get("type") == "LoadBalancer" and service["spec"].get("selector"):
             services[namespace_of(service)].append(service)
     for workload in facts.protected_workloads:
-        yield from advise(workload)
+        is_diskless = workload.is_diskless(facts.cache)
+        yield from (each for each in advise(workload) if not (is_diskless and each.code == "rolling-update"))
         for service in services[workload.namespace]:
             if any(service["spec"]["selector"].items() <= labels_of(pod).items() for pod in workload.pods):
                 yield from check_load_balancer(service, workload.id)

@@ -11,7 +11,6 @@ from itertools import islice
 from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
-from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import find_parent
 from hamgr.protection.servers import Server
 from hamgr.protection.workloads import WORDS, Workload
@@ -42,8 +41,7 @@ def advise(workload: Workload) -> Iterator[Finding]:
 
 def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     # During a rollout this patch would restart the server with the new revision. `disk-contested` gives both choices.
-    is_rolling = workload.kind is DEPLOYMENT and claims_of(workload.template) and uses_rolling_update(workload.obj)
-    if is_rolling and not is_rolling_out(workload.obj):
+    if workload.kind is DEPLOYMENT and uses_rolling_update(workload.obj) and not is_rolling_out(workload.obj):
         problem = (
             "uses RollingUpdate on one disk, so an upgrade can run two servers on the same files, or hang and block "
             "failovers"

@@ -71,6 +71,8 @@ class DisklessPods:
         for pod in (pod for pod in dns if not is_terminating(pod)):
             due[node_of(pod)].append(pod)
         self._replacement.note_due(due)
+        own = (pod for each in workloads.values() for pod in each.pods)
+        parts.abandoned[:] = (pod for pod in own if node_of(pod) in due and is_terminating(pod))
         self.findings = list(self._report_errors(pod for own in due.values() for pod in own))
         return before != (self.describe(), self.findings)
 

@@ -32,7 +32,8 @@ from hamgr.kube.objects import (
     namespace_of,
     uid_of,
 )
-from hamgr.kube.pods import addresses_of, has_ended, is_removed_by_force, node_of
+from hamgr.kube.pod_events import parse_time
+from hamgr.kube.pods import addresses_of, deletion_grace_of, has_ended, is_removed_by_force, node_of
 from hamgr.kube.resetters import find_gaps
 
 _LASTS_S = 60.0  # clients keep connecting until kube-proxy and their DNS caches have dropped the address
@@ -45,12 +46,16 @@ _ROUTING_LABELS = (LABEL_ROLE, LABEL_READS, LABEL_SERVES)  # a fence removes the
 
 
 class _Suspect(NamedTuple):
-    """A pod that a fence is about. is_stopped: the fence has ended it gracefully."""
+    """A pod that a fence is about. is_stopped: the fence has ended it gracefully.
+
+    is_abandoned: it has no disk and was only deleted, so it shuts down cleanly if its node returns.
+    """
 
     namespace: str
     name: str
     fence: str
     is_stopped: bool = False
+    is_abandoned: bool = False
 
 
 @dataclass(slots=True)
@@ -58,6 +63,7 @@ class _Taken:
     pod: Obj
     fence: str
     since: float
+    is_abandoned: bool = False
     order: Order | None = None
     is_reused: bool = False
     told: Tally | None = None
@@ -81,6 +87,8 @@ class ResetOrders(Chore):
 
     def advance(self, fences: Iterable[FenceRecord]) -> None:
         suspects = dict((*self._list_isolated(), *_list_fenced(fences, self._parts.now())))
+        for pod in self._parts.abandoned:
+            suspects[uid_of(pod)] = _Suspect(namespace_of(pod), name_of(pod), "", is_abandoned=True)
         if suspects != self._suspects:
             self._suspects = suspects
             self.wake()
@@ -101,6 +109,7 @@ class ResetOrders(Chore):
             if taken := self._find_taken(uid, suspects[uid]):
                 self._taken[uid] = taken
         now = self._clock()
+        self._taken = {uid: each for uid, each in self._taken.items() if uid in suspects or not each.is_abandoned}
         recent = {uid: each for uid, each in self._taken.items() if now - each.since < _LASTS_S}
         self._taken = {uid: each for uid, each in self._taken.items() if uid in recent or uid in suspects}
         self._write_orders(recent)
@@ -122,11 +131,14 @@ class ResetOrders(Chore):
             if pod is None or departure is None or uid_of(pod) != uid:
                 return None
             gone_for_s = departure.gone_for_s
+        elif suspect.is_abandoned:
+            deleted_at = parse_time(pod["metadata"].get("deletionTimestamp")) - deletion_grace_of(pod)
+            gone_for_s = max(self._parts.now() - deleted_at - 1, 0.0)  # Kubernetes has whole seconds
         elif not (is_removed_by_force(pod) or suspect.is_stopped):
             return None
         if not addresses_of(pod) or (has_ended(pod) and not suspect.is_stopped):
             gone_for_s = _LASTS_S  # nothing to order
-        return _Taken(pod, suspect.fence, self._clock() - gone_for_s)
+        return _Taken(pod, suspect.fence, self._clock() - gone_for_s, suspect.is_abandoned)
 
     def _write_orders(self, recent: Mapping[str, _Taken]) -> None:
         if self._written is None:
@@ -163,7 +175,8 @@ class ResetOrders(Chore):
             node, pod = node_of(taken.pod), taken.order.pod
             data = {"node": node, "pod": pod, "uid": uid, "fence": taken.fence, **asdict(tally)}
             data |= {"taken_at": self._parts.now() - (now - taken.since), "gaps": sorted(gaps.keys() - {node})[:20]}
-            data |= {"is_skipped": not taken.order.ports or (taken.is_reused and not tally.reset)}
+            is_skipped = (taken.is_reused and not tally.reset) if taken.order.ports else not taken.is_abandoned
+            data |= {"is_skipped": is_skipped}
             self._events.append((f"connections to pod {pod} that were reset: {tally.reset}", data))
             self._parts.wake()
 

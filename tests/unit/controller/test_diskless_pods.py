@@ -79,6 +79,7 @@ def test_its_pod_is_deleted_without_force_after_ten_seconds_of_silence_and_the_o
     assert world.deleted == [("shop-1", 30)]
     world.add_pod("shop", 2, "n1", READY)
     world.pass_time(1)
+    assert [pod["metadata"]["name"] for pod in world.parts.abandoned] == ["shop-1"]
     (incident,) = world.list_incidents()
     assert [(each.resource, bool(each.until)) for each in incident.outages] == [(SHOP, True)]
     assert (incident.data_certain, "may have kept running" in incident.data) == (False, True)

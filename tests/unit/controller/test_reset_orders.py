@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from fixtures.protected_world import READY, ProtectedWorld
 
+from hamgr.api.incident import text_of
 from hamgr.api.incidents import incidents
 from hamgr.api.resets import CONNECTIONS_RESET, ORDERS, REPORTS, Report, Tally, encode, read_orders, read_reports
 from hamgr.api.status import StatusDoc
@@ -89,6 +90,16 @@ def test_a_fenced_pod_is_ordered_once_it_is_deleted_and_for_a_minute():
     assert (first.pod, first.addresses, first.ports) == ("default/db-1", ("10.1.0.2", "fd01::2"), (3306,))
     assert (first.is_first, second.is_first, first.checked != second.checked) == (True, False, True)
     assert world.list_orders(60) == world.list_orders() == []
+
+
+def test_a_deleted_pod_without_a_disk_is_ordered_only_while_its_node_stays_dead():
+    world = World()
+    deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
+    world.kube.change(POD, "db-1", metadata=deletion)
+    world.parts.abandoned.append(world.kube.find(POD, "db-1"))
+    assert [(each.pod, each.ports) for each in world.list_orders()] == [("default/db-1", (3306,))]
+    world.parts.abandoned.clear()
+    assert world.list_orders() == []
 
 
 def test_a_cut_shorter_than_the_wait_orders_nothing():
