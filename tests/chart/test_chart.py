@@ -393,7 +393,7 @@ LIGHT = {"profile": "light", "nodeBootId": True, "tolerations": [{"operator": "E
 
 
 def test_the_light_profile_has_nothing_of_etcd_or_the_host(tmp_path):
-    objects, notes = rendered(WHOLE | LIGHT, "ha")
+    objects, notes = rendered(WHOLE | LIGHT | {"resetConnections": False}, "ha")
     assert [each["kind"] for each in objects if "etcd" in each["metadata"]["name"]] == []
     assert "privileged" not in notes
     workload = one(objects, "Deployment", "hamgr")["spec"]

@@ -36,7 +36,7 @@ def started(world: ScriptedCluster, context: Callable[..., ActionContext], maste
     record = MemoryRecord()
     record.value = SetRecord(master=master).to_json()
     params = {"replica_secret": "replica", "sql_port": "1", "restart_grace": "1min", "max_lag": "5s"}
-    ctx = context("db", "n1", template=TEMPLATE, **params)
+    ctx = context("db", "n1", template=TEMPLATE, namespace="default", **params)
     ctx = replace(ctx, instance="db:0", record=record, meta={"CRM_meta_globally_unique": "true", "CRM_meta_clone": "0"})
     assert PodAgent().perform("start", ctx).rc is Ocf.OK
     return ctx
