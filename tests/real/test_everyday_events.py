@@ -231,12 +231,15 @@ def test_a_move_off_a_broken_node_lets_a_slow_shutdown_finish(stage):
 @story(STARTS)
 def test_a_typo_in_one_manifest_leaves_no_node_tainted_and_every_verdict_a_yes(stage):
     """A memory limit of `512m` is half a byte, so no node can create that pod's sandbox."""
-    db, bystander = stage.add(Postgres, "mistyped", stage.first), stage.add(Postgres, "bystander", stage.first)
+    pod = {"automountServiceAccountToken": False}  # or the token's volume would fail first, under the same limit
+    db = stage.add(Postgres, "mistyped", stage.first, pod=pod)
+    bystander = stage.add(Postgres, "bystander", stage.first)
     yield db, bystander
     db.change(resources={"limits": {"memory": "512m"}})
-    time.sleep(120)
+    stage.until(lambda: stage.list_deleted_pods(db), "hamgr tries another node")
+    time.sleep(75)
     assert "hamgr.io/sick=failed-start" not in [taint for own in stage.samples[-1].taints.values() for taint in own]
-    assert len(stage.list_deleted_pods(db)) <= 1
+    assert len(stage.list_deleted_pods(db)) == 1
     assert set(stage.list_verdicts(bystander)) == {YES}
     db.change(resources={"limits": {"memory": "512Mi"}})
     stage.await_service(db)
