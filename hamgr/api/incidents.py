@@ -640,8 +640,8 @@ def _doubt_overlapped_data(incident: Incident, story: _Story, overlaps: Sequence
     if not found:
         return incident
     text = (
-        f"Not confirmed: two pods of {some_of(sorted({each.resource for each in found}))} have run on one disk, last "
-        f"at {found[-1].at}. Unless the application locks its files, its data may be damaged."
+        f"Not confirmed: two pods of {some_of(sorted({each.resource for each in found}))} have run on one disk, most "
+        f"recently from {found[-1].at} on. Unless the application locks its files, its data may be damaged."
     )
     return replace(incident, data=text, data_certain=False)
 

@@ -111,6 +111,8 @@ def _read(event: Event, source: str, known: Failover | None) -> Failover:
     failover.claims = set(map(str, event.data["claims"]))
     failover.is_observed = bool(event.data.get("observed"))
     failover.is_planned = failover.is_observed and not event.data.get("unasked") and (not known or known.is_planned)
+    if failover.is_observed and known is None:
+        failover.step = replace(failover.step, owner=Owner.APPLICATION)
     if "pod" in event.data:
         failover.old_pod = str(event.data["pod"]), str(event.data["pod_uid"])
     if "served_s" in event.data:

@@ -232,8 +232,9 @@ def _keeps_failing(seen: Symptoms, errors: list[PodEvent], for_s: float, longest
 
 
 def _list_complaints(seen: Symptoms, servers: list[Server]) -> list[str]:
-    """Return what the servers and their probes have said about this outage."""
-    since, names = seen.down_since - _EARLY_EVIDENCE_S, {each.name for each in servers}
+    """Return what the servers and their probes have said about this outage. Only a kill comes long after its probe."""
+    early_s = _EARLY_EVIDENCE_S if any(each.is_liveness_kill for each in seen.events) else SETTLE_S
+    since, names = seen.down_since - early_s, {each.name for each in servers}
     events = (each for each in seen.events if each.reason == "Unhealthy" and each.container in names)
     exits = (each for each in _list_exits(seen, servers) if each.get("reason") != "StartError")
     return [*(each.message for each in events if each.last_at > since), *(each.get("message", "") for each in exits)]

@@ -27,6 +27,10 @@ def find_protected_target(parts: Parts, name: str) -> Target | None:
     """
     if parts.catalog is None or name in parts.cluster.nodes:
         return None
+    for workload in parts.catalog.list_diskless():
+        if any(name in (workload.id, name_of(pod), f"{workload.namespace}/{name_of(pod)}") for pod in workload.pods):
+            text = f"{workload.id} has no disk, so there is nothing to fence"
+            raise Refusal(f"{text}. To replace a pod, use `kubectl -n {workload.namespace} delete pod`", Exit.USAGE)
     found = [
         replace(placement, claims=placement.claims.intersection(claims_of(pod)))
         for placement in parts.catalog.list_placements()

@@ -11,6 +11,8 @@ from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected, make_current_judge
 from hamgr.controller.protection.diskless import DisklessPods
 from hamgr.controller.protection.journal import Journal
+from hamgr.controller.requests.protected import find_protected_target
+from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.doctor.subject import describe_protected as describe_subjects
 from hamgr.kube.errors import Forbidden
@@ -144,6 +146,12 @@ def test_it_is_no_part_of_the_fence_of_a_database_and_does_not_delay_that(world)
     world.crash("n3")
     world.pass_time(1)
     assert (len(world.fencer.running), world.deleted) == (1, [])
+
+
+@pytest.mark.parametrize("name", [SHOP, "shop-1", "default/shop-1"])
+def test_a_fence_or_a_drill_of_it_is_refused_with_the_reason(world, name):
+    with pytest.raises(Refusal, match="has no disk, so there is nothing to fence"):
+        find_protected_target(world.parts, name)
 
 
 def test_the_doctor_judges_it_on_each_of_its_nodes(world):

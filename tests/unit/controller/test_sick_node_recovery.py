@@ -554,6 +554,24 @@ def test_a_fault_that_no_move_would_cure_is_only_reported(world, fault):
     assert (world.list_moves(), words in world.read_status()) == ([], True), world.read_status()
 
 
+def test_a_probe_that_timed_out_a_minute_earlier_does_not_explain_a_later_stop(world):
+    world.add_event("Unhealthy", "Readiness probe failed: command timed out")
+    world.pass_time(60)
+    world.back_off(restarts=0, exitCode=0)
+    world.pass_time(10)
+    assert "overload" not in world.read_status()
+
+
+def test_a_new_leader_charges_no_fencing_to_an_outage_without_a_fence(world):
+    world.run_server(is_ready=False, since_s=900)
+    world.pass_time(5)
+    world.lead()
+    world.pass_time(2)
+    world.run_server(since_s=900)
+    world.pass_time(1)
+    assert "fencing" not in world.list_incidents()[0].outages[0].spent
+
+
 def test_a_crash_recovery_of_five_minutes_is_not_interrupted_even_on_a_sick_node(world):
     world.add_event("Unhealthy", "Liveness probe failed: Input/output error")
     world.set_condition("n3", "KernelDeadlock")
