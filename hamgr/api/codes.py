@@ -13,7 +13,6 @@ ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
-NO_DISK = "no-disk"
 
 
 @dataclass(frozen=True, slots=True)

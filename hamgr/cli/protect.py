@@ -12,7 +12,6 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.adoption.workload import Patch
-from hamgr.api.codes import NO_DISK
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
@@ -188,7 +187,7 @@ def protect(
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                 click.echo(f"{script}\n", err=True)
             raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
-        is_diskless = any(each.code == NO_DISK for each in diagnosis.findings)
+        is_diskless = any(each.code == "no-disk" for each in diagnosis.findings)
         may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
         annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
         annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})

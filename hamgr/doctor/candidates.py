@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from hamgr.api.codes import NO_DISK, NOT_CHECKED
+from hamgr.api.codes import NOT_CHECKED
 from hamgr.api.requests import Candidate, CheckProtection, CheckResult
 from hamgr.api.status import Finding, some_of
 from hamgr.api.verdict import is_obstacle
@@ -75,7 +75,7 @@ def report_unknowns(facts: Facts, subjects: Sequence[Subject]) -> CheckResult:
             f"{first.id} has no disk. When its node has been silent for 10 s, or for fencing.wait, hamgr deletes its "
             "pods there, and Kubernetes replaces them. During a partition, the old process may still run"
         )
-        return CheckResult("pods without a disk", (Finding(NO_DISK, text, resource=first.id),))
+        return CheckResult("pods without a disk", (Finding("no-disk", text, resource=first.id),))
     if unbound := [claim for claim in claims if not facts.cache.find_pv(first.namespace, claim)]:
         text = f"claim {some_of(unbound)} is not bound to a disk, so its CSI driver and its zone are not checked"
         found.append(Finding(NOT_CHECKED, text, resource=first.id))
