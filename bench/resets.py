@@ -19,9 +19,11 @@ import sys
 import tempfile
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
+from urllib.parse import parse_qs, urlsplit
 
 import trustme
 
@@ -51,8 +53,11 @@ class Api(BaseHTTPRequestHandler):
             self.wfile.write(json.dumps(self.config_map).encode())
             return
         self.changes.put(self.config_map)
-        while True:
-            self.wfile.write(json.dumps({"type": "MODIFIED", "object": self.changes.get()}).encode() + b"\n")
+        end = time.monotonic() + float(parse_qs(urlsplit(self.path).query)["timeoutSeconds"][0])
+        with suppress(queue.Empty):
+            while True:
+                state = self.changes.get(timeout=max(end - time.monotonic(), 0))
+                self.wfile.write(json.dumps({"type": "MODIFIED", "object": state}).encode() + b"\n")
 
     def do_PATCH(self) -> None:
         self.reports.put(self.rfile.read(int(self.headers["Content-Length"])))
@@ -102,7 +107,7 @@ def main() -> None:
     parser.add_argument("--idle", type=float, default=30.0, metavar="SECONDS")
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with NodeNetwork() as network, tempfile.TemporaryDirectory() as account:
+    with tempfile.TemporaryDirectory() as account, NodeNetwork() as network:
         pid = start_resetter(network, Path(account)).pid
         before_s = read_cpu_s(pid)
         time.sleep(options.idle)
