@@ -1,0 +1,119 @@
+"""Words what an incident's events and fences prove about acknowledged writes. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from hamgr.api._story import (
+    Story,
+    interrupts,
+    list_names,
+    read_decision,
+    read_time,
+)
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
+from hamgr.api.incident import Incident, Outage
+from hamgr.api.promotion_verdict import Numbered, judge_promotions
+from hamgr.api.status import FenceStatus, some_of
+
+_OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
+_SYNCED = "Data that an application synced to disk before acknowledging it is intact."
+
+
+def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
+    """Return a sentence about acknowledged writes, and whether it excludes a loss."""
+    if doubt := _doubt_workloads(story, outages):
+        return doubt, False
+    diskless = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}
+    if diskless and diskless >= {outage.resource for outage in outages}:
+        text = f"No disk was moved: {some_of(sorted(diskless))} has none. Files in the old pod are lost"
+        return f"{text}, and its process may have kept running during a partition.", False
+    fences = [fence for fence in story.fences if not _is_settled(fence, story)]
+    proved = {fence.target: fence for fence in fences if fence.outcome == "succeeded"}
+    unproved = dict.fromkeys(fence.target for fence in fences if fence.target not in proved)
+    if not outages and not story.fences:
+        return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
+    sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
+    isolated = {noted.event.node for noted in story.of("isolated")}
+    if unproved and not (isolated >= unproved.keys() and sets and all(one.until for one in outages)):
+        text = f"Not known yet: {' and '.join(unproved)} is not confirmed to have stopped writing."
+        return (
+            f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
+            False,
+        )
+    of_sets, is_certain = _data_of_sets(story, sets, outages, readings)
+    for fence in proved.values():
+        if fence.level == "manual" and is_certain:
+            text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
+            return f"{text}, no acknowledged write can have been lost. {_SYNCED}", False
+    if sets:
+        return of_sets, is_certain
+    has_moved = any(noted.event.node not in ("", noted.event.data.get("source")) for noted in story.of(WORKLOAD_UP))
+    if not fences and not has_moved and not any(map(interrupts, story.decisions)):
+        return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
+    why = "the old instance had stopped before the next one started"
+    if proved:
+        confirmed = f"{' and '.join(proved)} {'were' if len(proved) > 1 else 'was'} confirmed"
+        why = f"the disk was not attached elsewhere before {confirmed} to have stopped writing"
+    return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
+
+
+def doubt_overlapped_data(incident: Incident, story: Story, overlaps: Sequence[Event]) -> Incident:
+    """Damage by two servers often shows only at the next crash recovery, so earlier overlaps count too."""
+    names, until = {outage.resource for outage in incident.outages}, story.noted[-1].at + _OVERLAP_FOLLOWS_S
+    found = [each for each in overlaps if each.resource in names and (read_time(each) or 0.0) <= until]
+    if not found:
+        return incident
+    text = (
+        f"Not confirmed: two pods of {some_of(sorted({each.resource for each in found}))} have run on one disk, most "
+        f"recently from {found[-1].at} on. Unless the application locks its files, its data may be damaged."
+    )
+    return replace(incident, data=text, data_certain=False)
+
+
+def _is_settled(fence: FenceStatus, story: Story) -> bool:
+    """Return whether the fence freed no workload, so that only the outages' verdicts count."""
+    if fence.skipped and fence.harmless:
+        return True
+    ended = {noted.event.resource for noted in story.of(WORKLOAD_UP)}
+    return "/" in fence.target and fence.outcome == "failed" and bool(fence.workloads) and ended >= {*fence.workloads}
+
+
+def _doubt_workloads(story: Story, outages: Sequence[Outage]) -> str:
+    """Return why no fence vouches for a protected workload's data."""
+    freed = {name for fence in story.fences if fence.outcome == "succeeded" for name in fence.workloads}
+    left = {name for fence in story.fences for name in fence.skipped} - freed
+    if held := [
+        outage.resource for outage in outages if outage.resource in left and not (outage.until or outage.meant)
+    ]:
+        return f"Not known yet: {some_of(held)} was not fenced. Its old pod may still write to its disk."
+    ups = (noted.event for noted in story.of(WORKLOAD_UP) if noted.event.data.get("proved") is False)
+    if moved := [up.resource for up in ups if up.node != up.data.get("source")]:
+        return f"Not confirmed: Kubernetes has moved {some_of(moved)} without a proof that its old pod had stopped."
+    return ""
+
+
+def _data_of_sets(
+    story: Story, sets: set[str], outages: Sequence[Outage], readings: Sequence[Numbered]
+) -> tuple[str, bool]:
+    """Return the verdict for interrupted primaries, from the agents' reports of the promotions."""
+    if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
+        return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
+    promotions = [promotion for whole in sorted(sets) for promotion in _find_promotions(story, whole)]
+    if not promotions:
+        return f"No acknowledged write can have been lost: no other instance was promoted. {_SYNCED}", True
+    return judge_promotions(promotions, readings)
+
+
+def _find_promotions(story: Story, whole: str) -> Iterator[Numbered]:
+    """Yield a set's promotions after its primary was interrupted. The story may also hold the set's first start."""
+    decisions = {
+        one.number: read_decision(one.event) for one in story.of("decision") if one.event.data.get("whole") == whole
+    }
+    interrupted = min(number for number, decision in decisions.items() if interrupts(decision))
+    instances = list_names(decisions.values())
+    for noted in story.of("operation"):
+        is_promotion = noted.task == "promote" and noted.event.level == "info"
+        if is_promotion and noted.number > interrupted and noted.event.resource in instances:
+            yield noted.number, noted.event
