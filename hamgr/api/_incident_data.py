@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from hamgr.api._data_verdict import DataVerdict
 from hamgr.api._story import (
     Story,
     interrupts,
@@ -18,7 +19,11 @@ from hamgr.api.promotion_verdict import Numbered, judge_promotions
 from hamgr.api.status import FenceStatus, some_of
 
 _OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
-_SYNCED = "Data that an application synced to disk before acknowledging it is intact."
+_NO_LOSS = "acknowledged write can have been lost, provided that the server syncs each commit to disk"
+_DOUBTS = {
+    DataVerdict.OVERLAPPED: "a new pod of {} started on the disk before the old pod had stopped",
+    DataVerdict.UNPROVED: "hamgr has no proof that every earlier pod of {} had stopped before the next one started",
+}
 
 
 def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
@@ -42,21 +47,24 @@ def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Nu
             f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
             False,
         )
+    stateful = {noted.event.resource for noted in story.of(WORKLOAD_DOWN)} - diskless
+    if down := sorted({one.resource for one in outages if not (one.until or one.meant)} & stateful):
+        return f"Not confirmed yet: the outage of {some_of(down)} has not ended.", False
     of_sets, is_certain = _data_of_sets(story, sets, outages, readings)
     for fence in proved.values():
         if fence.level == "manual" and is_certain:
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
-            return f"{text}, no acknowledged write can have been lost. {_SYNCED}", False
+            return f"{text}, no {_NO_LOSS}.", False
     if sets:
         return of_sets, is_certain
-    has_moved = any(noted.event.node not in ("", noted.event.data.get("source")) for noted in story.of(WORKLOAD_UP))
-    if not fences and not has_moved and not any(map(interrupts, story.decisions)):
-        return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
+    was_replaced = any(DataVerdict.read(noted.event) is DataVerdict.STOPPED for noted in story.of(WORKLOAD_UP))
+    if not fences and not was_replaced and not any(map(interrupts, story.decisions)):
+        return f"No {_NO_LOSS}: it has kept its node and its disk.", True
     why = "the old instance had stopped before the next one started"
     if proved:
         confirmed = f"{' and '.join(proved)} {'were' if len(proved) > 1 else 'was'} confirmed"
         why = f"the disk was not attached elsewhere before {confirmed} to have stopped writing"
-    return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
+    return f"No {_NO_LOSS}: {why}.", True
 
 
 def doubt_overlapped_data(incident: Incident, story: Story, overlaps: Sequence[Event]) -> Incident:
@@ -81,16 +89,16 @@ def _is_settled(fence: FenceStatus, story: Story) -> bool:
 
 
 def _doubt_workloads(story: Story, outages: Sequence[Outage]) -> str:
-    """Return why no fence vouches for a protected workload's data."""
+    """Return why a protected workload's data are in doubt, or ""."""
     freed = {name for fence in story.fences if fence.outcome == "succeeded" for name in fence.workloads}
     left = {name for fence in story.fences for name in fence.skipped} - freed
     if held := [
         outage.resource for outage in outages if outage.resource in left and not (outage.until or outage.meant)
     ]:
         return f"Not known yet: {some_of(held)} was not fenced. Its old pod may still write to its disk."
-    ups = (noted.event for noted in story.of(WORKLOAD_UP) if noted.event.data.get("proved") is False)
-    if moved := [up.resource for up in ups if up.node != up.data.get("source")]:
-        return f"Not confirmed: Kubernetes has moved {some_of(moved)} without a proof that its old pod had stopped."
+    for verdict, text in _DOUBTS.items():
+        if names := {up.event.resource for up in story.of(WORKLOAD_UP) if DataVerdict.read(up.event) is verdict}:
+            return f"Not confirmed: {text.format(some_of(sorted(names)))}. Check the data for lost writes."
     return ""
 
 
@@ -102,7 +110,7 @@ def _data_of_sets(
         return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
     promotions = [promotion for whole in sorted(sets) for promotion in _find_promotions(story, whole)]
     if not promotions:
-        return f"No acknowledged write can have been lost: no other instance was promoted. {_SYNCED}", True
+        return f"No {_NO_LOSS}: no other instance was promoted.", True
     return judge_promotions(promotions, readings)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
+from hamgr.api._data_verdict import DataVerdict
 from hamgr.api.incident import text_of
 from hamgr.api.status import FailoverStatus, Finding
 from hamgr.cib.durations import parse_ms
@@ -60,7 +61,7 @@ class DisklessPods:
         due: dict[str, list[Obj]] = {node: [] for node in cleared if parts.clock() >= self._due_at[node]}
         workloads = {each.id: each for each in self._catalog.list_diskless()}
         for name in self._outages.keys() - workloads.keys():
-            self._journal.record_up(self._outages.pop(name), None, "")
+            self._journal.record_up(self._outages.pop(name), None, "", verdict=str(DataVerdict.NO_DISK))
         for workload in workloads.values():
             stranded = [pod for pod in workload.pods if node_of(pod) in dead and not is_terminating(pod)]
             holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, stranded))}
@@ -115,7 +116,8 @@ class DisklessPods:
             self._journal.record_step(outage, workload)
             return
         del self._outages[workload.id]
-        self._journal.record_up(outage, workload, node_of(serving or {}), probed=bool(serving and is_probed(serving)))
+        end = {"probed": bool(serving and is_probed(serving)), "verdict": str(DataVerdict.NO_DISK)}
+        self._journal.record_up(outage, workload, node_of(serving or {}), **end)
 
     def _choose_step(self, workload: Workload, stranded: list[Obj], hold: str) -> Step:
         if hold:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from math import inf
 
+from hamgr.controller.protection._writers import Writers
 from hamgr.controller.protection.steps import Owner, Phase, Step
 from hamgr.fencer.reasons import drop_numbers
 from hamgr.fencer.records import FenceRecord, Protected
@@ -42,6 +43,7 @@ class Failover:
     unserving: frozenset[str] = frozenset()  # the UIDs of its Ready pods that do not end the outage
     stage: object = ()  # of `Symptoms.unchanged_s`
     stage_since: float = 0.0  # monotonic
+    writers: Writers = field(default_factory=Writers)
 
     def __post_init__(self) -> None:
         self.phase_since = self.reason_since = self.charged_until = self.began

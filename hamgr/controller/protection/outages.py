@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.facts import list_fenced_pods
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders, Loss
@@ -18,10 +19,12 @@ from hamgr.controller.protection.view import is_serving
 from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
-from hamgr.kube.objects import NODE, POD, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, PVC, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import ended_cleanly, is_ready, node_of
-from hamgr.kube.volumes import claims_of
+from hamgr.kube.pods import has_ended, is_of_job, is_ready, node_of
+from hamgr.kube.takers import allows_sharing, is_exclusive
+from hamgr.kube.volumes import claims_of, written_claims
+from hamgr.kube.workloads import find_parent
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Workload
@@ -67,6 +70,8 @@ class Outages:
         serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)
         users = {claim: pod for pod in serving for claim in claims_of(pod)}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
+        if workload is not None and (failover.is_down or was_down):
+            self._note_writers(failover, workload)
         if workload is not None and failover.is_down and not was_down:
             cause = _CAUSES[holders.losses.get(failover.source)].format(failover.source)
             unasked = {"unasked": True} if failover.source in holders.losses else {}
@@ -76,17 +81,16 @@ class Outages:
                 start = {"since": round(move.started_at, 3), "since_by": "its move began", "bound": False}
             self._journal.record_down(failover, workload, cause, **start, **unasked)
         elif was_down and not failover.is_down and not wanted:
-            self._journal.record_up(failover, workload, "")
+            self._journal.record_up(failover, workload, "", **self._judge_data(failover, taking))
         elif was_down and not failover.is_down:
-            pod, own = users[min(wanted)], filter(failover.is_recent, taking)
-            proving = [each for each in own if each.proofs or _has_released(each, wanted)]
-            is_proved = self._have_old_pods_stopped(failover, namespace_of(pod), proving)
+            pod = users[min(wanted)]
             failure = self._watch.sightings.unanswered.get(uid_of(pod))
             end = {"probed": False, "unanswered_since": failure.since} if failure else {"probed": is_probed(pod)}
-            self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, **end)
+            self._journal.record_up(failover, workload, node_of(pod), **self._judge_data(failover, taking), **end)
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
         failover.is_inherited = False
+        failover.writers.servers = dict.fromkeys(failover.claims, "") | failover.writers.servers
         for pod in (pod for pod in pods if uid_of(pod) == failover.old_pod[1]):
             if failover.served is not None:
                 self._watch.inherit(failover.workload, pod, *failover.served)
@@ -117,33 +121,33 @@ class Outages:
         known = (*cache.list(POD, namespace), *cache.list_departed(POD))
         return [pod for pod in known if namespace_of(pod) == namespace and failover.claims & {*claims_of(pod)}]
 
-    def _have_old_pods_stopped(self, failover: Failover, namespace: str, fences: Collection[FenceRecord]) -> bool:
-        """Return whether a fence or a kubelet vouches for the pod that served, and for each later one that is gone."""
-        users = self._list_known_users(failover, namespace)
-        server = _find_old_server(failover, users)
-        if not (fences or (server and failover.old_pod[1])):  # a guess may be a backup's pod, whose end proves nothing
-            return False
-        # A new leader may not have seen the pod that served. Kubernetes gives creation times in whole seconds.
-        since = int(_read_creation(server) if server else min(each.started_at for each in fences))
-        staying = {uid_of(pod) for pod in self._catalog.cache.list(POD, namespace) if not is_terminating(pod)}
-        old = (pod for pod in users if pod is server or (uid_of(pod) not in staying and _read_creation(pod) >= since))
-        return all(ended_cleanly(pod) or any(_covers(each, pod) for each in fences) for pod in old)
+    def _note_writers(self, failover: Failover, workload: Workload) -> None:
+        """Note the pods that served, and every later user of the claims. The cache forgets deleted pods."""
+        writers, last = failover.writers, self._watch.get_last_servers(workload.id)
+        for claim in sorted(failover.claims - writers.servers.keys()):
+            writers.servers[claim] = uid_of(last[claim]) if claim in last else ""
+            if claim in last:
+                writers.note(last[claim], self._name_slot(workload, last[claim]))
+        first = (writers.pods[uid].created_at for uid in writers.servers.values() if uid)
+        since, present = min(first, default=int(failover.began)), set(map(uid_of, workload.pods))
+        for pod in sorted(filter(node_of, self._list_known_users(failover, workload.namespace)), key=read_creation):
+            is_later = read_creation(pod) >= since and not (is_of_job(pod) and has_ended(pod))
+            if is_later or uid_of(pod) in present or uid_of(pod) in writers.pods:
+                writers.note(pod, self._name_slot(workload, pod))
 
+    def _name_slot(self, workload: Workload, pod: Obj) -> str:
+        """Return a name that the pod shares with its replacements, or "" if they may write together."""
+        claim = min(written_claims(pod), default="")
+        is_alone = is_exclusive(self._catalog.cache.get(PVC, claim, workload.namespace)) and not is_of_job(pod)
+        parent = find_parent(pod)
+        return f"{parent[1] if parent else ''}/{claim}" if is_alone and not allows_sharing(workload.obj) else ""
 
-def _find_old_server(failover: Failover, users: Iterable[Obj]) -> Obj | None:
-    """Return the pod that served until the outage. If none is on record, guess the lost node's newest before then."""
-    if uid := failover.old_pod[1]:
-        return next((pod for pod in users if uid_of(pod) == uid), None)
-    earlier = (pod for pod in users if node_of(pod) == failover.source and _read_creation(pod) <= failover.began)
-    return max(earlier, key=_read_creation, default=None)
-
-
-def _covers(fence: FenceRecord, pod: Obj) -> bool:
-    return fence.target.node == node_of(pod) and (not fence.ended_at or _read_creation(pod) <= fence.ended_at)
-
-
-def _read_creation(pod: Obj) -> float:
-    return parse_time(pod["metadata"].get("creationTimestamp"))
+    def _judge_data(self, failover: Failover, taking: Iterable[FenceRecord]) -> dict[str, Any]:
+        fences = [e for e in taking if failover.is_recent(e) and (e.proofs or _has_released(e, failover.claims))]
+        pods = self._catalog.cache.list(POD, failover.workload.partition("/")[0])
+        staying = {uid_of(pod) for pod in pods if not (is_terminating(pod) or has_ended(pod))}
+        verdict = failover.writers.judge(staying - list_fenced_pods(fences), fences)
+        return {"verdict": str(verdict), "proved": verdict.is_proved}
 
 
 def _encode_start(start: OutageStart | None) -> dict[str, Any]:

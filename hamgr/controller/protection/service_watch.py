@@ -99,6 +99,10 @@ class ServiceWatch:
                 return replace(service, restarts=0)
         return None
 
+    def get_last_servers(self, workload: str) -> dict[str, Obj]:
+        """Return the pod that last served each claim, as it was then."""
+        return {claim: each.pod for claim, each in self._services.get(workload, {}).items()}
+
     def inherit(self, workload: str, pod: Obj, longest_s: float, restarts: int) -> None:
         """Take an earlier leader's word that the pod has served."""
         service = Service(pod, None, restarts, longest_s, is_confirmed=True)

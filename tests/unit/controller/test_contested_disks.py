@@ -221,7 +221,7 @@ def test_two_running_pods_are_critical_and_no_incident_vouches_for_their_data(wo
     world.add_pod("db", 3, "n2", RUNNING)
     world.pass_time()
     (incident,) = incidents(enumerate(world.events), [as_status(read_record(each)) for each in world.fences.values()])
-    assert (incident.data_certain, "intact" in incident.data) == (is_intended, is_intended)
+    assert (incident.data_certain, "No acknowledged write" in incident.data) == (is_intended, is_intended)
 
 
 def test_a_pending_claim_that_names_a_foreign_volume_is_on_no_node(world):
