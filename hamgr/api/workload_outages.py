@@ -60,13 +60,14 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
     if up is None or not up.node:
         spending = "" if up else str(own[-1].data.get("owner", ""))
         return Outage(down.resource, text_of(since), by, meant=up is not None, spent=spent, spending=spending)
-    is_bound = is_bound and not any(
-        each.data.get("unasked") for each in own[1:]
-    )  # it may have hung before its deletion
+    is_bound &= not any(each.data.get("unasked") for each in own[1:])  # it may have hung before its deletion
     is_bound = is_bound and bool(up.data.get("probed", True))  # without a probe, a pod is ready before it serves
     until = max(up.data.get("unanswered_since", seconds(up.at)), noticed)  # the later failures may be hamgr's alone
-    if (doubted_s := seconds(up.at) - until) > 0 and "application" in spent:
-        spent["application"] = round(max(spent["application"] - doubted_s, 0.0), 3)
+    until = max(up.data.get("until", until), since)  # it ended while no leader was watching
+    excess_s = seconds(up.at) - until
+    for owner in sorted(spent, key=lambda each: each == "application")[::-1]:
+        cut_s = max(min(excess_s, spent[owner]), 0.0)
+        spent[owner], excess_s = round(spent[owner] - cut_s, 3), excess_s - cut_s
     return Outage(down.resource, text_of(since), by, text_of(until), round(until - since, 3), False, is_bound, spent)
 
 

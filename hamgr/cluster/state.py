@@ -17,6 +17,7 @@ from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.typed import checked
 from hamgr.cluster import homes
+from hamgr.cluster._stored_map import StoredMap
 from hamgr.cluster.homes import HOMES, Homes
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
@@ -38,6 +39,8 @@ META = "state/meta"
 OVERRIDES = "state/overrides"
 NODE_RULES = "state/node-rules"
 BARS = "state/bars"
+OUTAGES = "state/outages/"
+SERVERS = "state/servers/"
 SETS = "state/sets/"
 TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal passwords
 """Followed by the primitive of a globally-unique clone: what its instances have on record together, by their agent."""
@@ -131,11 +134,15 @@ class ClusterState:
         self._transition = 0
         self.cleaned_at = 0  # milliseconds since the epoch: when an operator has last cleaned up everything
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
+        self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
+        self.servers = StoredMap(SERVERS, journal.put, journal.delete)
 
     def load(self, snapshot: Snapshot) -> None:
         """Take over what earlier leaders wrote; unreadable entries are named in the log and count as absent."""
         self._states, self._standing, self._settled_fence, self._configured = {}, {}, {}, {}
         self.unusable, self._rules = {}, ()
+        self.outages.load(snapshot)
+        self.servers.load(snapshot)
         for key, value in sorted(snapshot.values.items()):
             try:
                 if key == META:

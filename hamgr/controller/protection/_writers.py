@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from math import inf
-from typing import NamedTuple
 
 from hamgr.api._data_verdict import DataVerdict
 from hamgr.fencer.records import FenceRecord
@@ -15,7 +14,8 @@ from hamgr.kube.pods import has_ended, node_of
 from hamgr.protection.servers import list_servers
 
 
-class Writer(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Writer:
     """A pod with a node. Two pods with the same non-empty `slot` must not run together.
 
     started_at, ended_at: of its servers, by the node's clock; None until its kubelet reports them.

@@ -114,6 +114,7 @@ class DisklessPods:
         outage.enter(self._choose_step(workload, stranded, hold), now)
         if serving is None and workload.replicas:
             self._journal.record_step(outage, workload)
+            self._journal.save(outage)
             return
         del self._outages[workload.id]
         end = {"probed": bool(serving and is_probed(serving)), "verdict": str(DataVerdict.NO_DISK)}

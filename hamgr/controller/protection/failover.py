@@ -1,4 +1,4 @@
-"""What the leader remembers of one failover. The event log has enough of it for the next leader."""
+"""What the leader remembers of one failover. `OutageRecord` stores it for the next leader."""
 
 from __future__ import annotations
 
@@ -38,12 +38,13 @@ class Failover:
     is_planned: bool = False
     node: str = ""  # where it is down now
     old_pod: tuple[str, str] = ("", "")  # the name and UID of the pod that served, if it began as observed
-    served: tuple[float, int] | None = None  # from an earlier leader: that pod's longest run, and restarts before it
+    served: tuple[float, int] | None = None  # that pod's longest run, and restarts before it
     is_inherited: bool = False  # from an earlier leader, until its first round
     unserving: frozenset[str] = frozenset()  # the UIDs of its Ready pods that do not end the outage
     stage: object = ()  # of `Symptoms.unchanged_s`
     stage_since: float = 0.0  # monotonic
     writers: Writers = field(default_factory=Writers)
+    is_missed: bool = False  # its next pod was already Ready when the outage was found
 
     def __post_init__(self) -> None:
         self.phase_since = self.reason_since = self.charged_until = self.began

@@ -200,6 +200,7 @@ class Failovers:
         failover.is_planned &= not has_gone_wrong
         if failover.is_down:
             self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong)
+            self._journal.save(failover)
         if step.fence is Fence.SICK and step.fault and live:
             self._moves.begin(failover, live, step.fault, holders)
         elif step.fence is not None and placement is not None:

@@ -1,16 +1,18 @@
-"""Writes failovers to the event log and to Kubernetes' Events, and reads them back for a new leader."""
+"""Writes outages to the store, the event log and Kubernetes' Events, and restores them for a new leader."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from math import inf
 from typing import Any
 
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._outage_record import OutageRecord
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.steps import Fence, Owner, Phase, Step
 from hamgr.controller.signals.kube_events import Note
@@ -27,20 +29,38 @@ class Journal:
     def __init__(self, parts: Parts, tell: Callable[[Note, Kind, Obj], None]) -> None:
         self._parts, self._tell = parts, tell
         self.last: dict[str, FailoverStatus] = {}
+        self._stored = parts.cluster_state.outages
+        self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
 
     def restore(self, events: Iterable[Event]) -> list[Failover]:
-        """Return the failovers that earlier leaders have left unfinished."""
+        """Return the open outages. Leaders up to version 0.5 began and ended them only in the event log."""
         found: dict[tuple[str, str], Failover] = {}
+        ended_at: dict[tuple[str, str], float] = {}
         for event in events:
             source = str(event.data.get("source", event.node))
             with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
                 if event.code == WORKLOAD_UP:
                     found.pop((event.resource, source), None)
+                    ended_at[event.resource, source] = seconds(event.at)
                     if not event.data.get("observed"):
                         self._remember(event.resource, seconds(event.at), source, event.node)
                 else:
                     found[event.resource, source] = _read(event, source, found.get((event.resource, source)))
+        for name in sorted(self._stored.names):
+            record = self._stored.read(name, OutageRecord)
+            if record and record.charged_until >= ended_at.get((record.workload, record.source), -inf):
+                found[record.workload, record.source] = record.resume()
+            else:
+                self._stored.delete(name)
         return list(found.values())
+
+    def save(self, failover: Failover) -> None:
+        """Store an open outage, unless only time has passed."""
+        name, step = _name_record(failover), failover.step
+        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.told_at
+        if (current := (*state, *failover.claims, *failover.writers.pods.values())) != self._saved.get(name):
+            self._saved[name] = current
+            self._stored.write(name, OutageRecord.of(failover))
 
     def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
         """start: what is known of the outage's beginning, besides the loss of the node."""
@@ -75,6 +95,8 @@ class Journal:
     def record_up(self, failover: Failover, workload: Workload | None, node: str, **end: Any) -> None:
         """node: where it serves; empty if it is not wanted any more."""
         name, source = failover.workload, failover.source
+        self._stored.delete(_name_record(failover))
+        self._saved.pop(_name_record(failover), None)
         if not node:
             note = Note("FailoverEnded", f"{name} was scaled down, deleted or unprotected", "Normal")
         elif node == source or failover.is_observed:
@@ -103,6 +125,10 @@ class Journal:
 
     def _publish(self, workload: Workload, note: Note) -> None:
         self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})
+
+
+def _name_record(failover: Failover) -> str:
+    return f"{failover.workload}@{failover.source}"
 
 
 def _read(event: Event, source: str, known: Failover | None) -> Failover:

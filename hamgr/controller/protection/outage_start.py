@@ -10,7 +10,7 @@ from hamgr.controller.protection.sightings import Unanswered
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of
 from hamgr.kube.pod_events import PodEvent, parse_time
-from hamgr.kube.pods import is_ready
+from hamgr.kube.pods import has_ended, is_ready
 from hamgr.protection.servers import list_servers
 
 
@@ -37,13 +37,19 @@ def find_outage_start(node: Obj | None, old_pods: Sequence[Obj], next_pods: Sequ
 
 
 def find_service_end(
-    served: Obj, pod: Obj, kill: PodEvent | None = None, failure: Unanswered | None = None
+    served: Obj,
+    pod: Obj,
+    kill: PodEvent | None = None,
+    failure: Unanswered | None = None,
+    ready_at: float | None = None,
 ) -> OutageStart | None:
-    """For a pod on a live node. served: the same pod as it last served."""
+    """For a pod on a live node. served: the same pod as it last served. ready_at: since when it had served."""
     name, signs = name_of(pod), [find_outage_start(None, [pod], ())]
-    for before, server in zip(list_servers(served), list_servers(pod), strict=True):
+    began = {each.name: each.running_since for each in list_servers(served)}
+    for server in list_servers(pod):
         exits = ((server.status.get(key) or {}).get("terminated") or {} for key in ("state", "lastState"))
-        ends = [at for each in exits if (at := parse_time(each.get("finishedAt"))) > (before.running_since or 0.0)]
+        since = ready_at or began.get(server.name) or 0.0
+        ends = [at for each in exits if (at := parse_time(each.get("finishedAt"))) > since]
         signs += (OutageStart(at, f"container {server.name} ended", False) for at in ends)
         if kill is not None and kill.container == server.name:
             at = kill.last_at - server.measure_probe_s("livenessProbe")
@@ -64,6 +70,7 @@ def _list_signs(node: Obj | None, old: Obj | None, next_pods: Sequence[Obj]) -> 
         return
     if is_terminating(old):
         grace_s = int(old["metadata"].get("deletionGracePeriodSeconds") or 0)
-        yield old["metadata"]["deletionTimestamp"], grace_s, f"pod {name_of(old)} was deleted", True
+        is_final = not grace_s and has_ended(old)  # the kubelet's own deletion may overwrite the first one's time
+        yield old["metadata"]["deletionTimestamp"], grace_s, f"pod {name_of(old)} was deleted", not is_final
     if (ready := condition(old, "Ready")).get("status") == "False":
         yield ready.get("lastTransitionTime"), 0, f"pod {name_of(old)} became unready", False

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._last_servers import Run
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.facts import list_fenced_pods
 from hamgr.controller.protection.failover import Failover
@@ -14,6 +15,7 @@ from hamgr.controller.protection.holders import Holders, Loss
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.outage_start import OutageStart, find_outage_start
 from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
+from hamgr.controller.protection.sightings import name_server
 from hamgr.controller.protection.steps import Owner
 from hamgr.controller.protection.view import is_serving
 from hamgr.fencer.reasons import SICK_NODE
@@ -43,15 +45,17 @@ class Outages:
 
     def __init__(self, parts: Parts, catalog: Catalog, journal: Journal, watch: ServiceWatch) -> None:
         self._parts, self._catalog, self._journal, self._watch = parts, catalog, journal, watch
+        self._leads_since = parts.now()
 
     def record_interruption(self, failover: Failover, found: Interruption) -> None:
         """Record an outage on a live node, with what the next leader must know about the pod."""
         failover.is_planned, failover.step = found.is_planned, replace(failover.step, owner=Owner.APPLICATION)
+        failover.is_missed = found.is_over
         data = _encode_start(found.start) | ({} if found.is_planned else {"unasked": True})
         if found.pod is not None:
             failover.old_pod = data["pod"], data["pod_uid"] = name_of(found.pod), uid_of(found.pod)
             if service := self._watch.find_service(failover.workload, found.pod):
-                data |= {"served_s": round(service.longest_s), "restarts": service.restarts}
+                failover.served = data["served_s"], data["restarts"] = round(service.longest_s), service.restarts
         self._journal.record_down(failover, found.workload, found.why, **data)
 
     def follow(
@@ -84,9 +88,19 @@ class Outages:
             self._journal.record_up(failover, workload, "", **self._judge_data(failover, taking))
         elif was_down and not failover.is_down:
             pod = users[min(wanted)]
-            failure = self._watch.sightings.unanswered.get(uid_of(pod))
-            end = {"probed": False, "unanswered_since": failure.since} if failure else {"probed": is_probed(pod)}
+            end = self._describe_end(failover, [users[claim] for claim in sorted(wanted)])
             self._journal.record_up(failover, workload, node_of(pod), **self._judge_data(failover, taking), **end)
+            self._watch.note_recovery(failover.workload, {claim: users[claim] for claim in wanted})
+
+    def _describe_end(self, failover: Failover, pods: Collection[Obj]) -> dict[str, Any]:
+        """Return whether the pods certainly serve, and since when if no leader saw them begin to."""
+        sightings = self._watch.sightings
+        if failures := [failure.since for pod in pods if (failure := sightings.unanswered.get(uid_of(pod)))]:
+            return {"probed": False, "unanswered_since": max(failures)}
+        has_answered = all(sightings.has_reached_run(pod) for pod in pods if name_server(pod) in sightings.reached)
+        ready_at = max(Run.of(pod).ready_at for pod in pods) + 1  # Kubernetes rounds down to whole seconds
+        was_unseen = (1 if failover.is_missed else failover.began) < ready_at < self._leads_since
+        return {"probed": has_answered and all(map(is_probed, pods))} | ({"until": ready_at} if was_unseen else {})
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
         failover.is_inherited = False

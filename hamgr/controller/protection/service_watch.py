@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from math import inf
 
@@ -10,6 +10,8 @@ import structlog
 
 from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._last_servers import LastServers, Run
+from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.probe_watch import is_about_ready_run
@@ -46,6 +48,8 @@ class Service:
     longest_s: float = 0.0
     is_confirmed: bool = False  # without a probe, even a pod that crashes at once is Ready for a moment
     has_failed: bool = False  # it has stopped serving without being deleted
+    run: Run | None = None
+    is_interrupted: bool = False  # the end of that run has been reported
 
     def has_restarted(self, pod: Obj) -> bool:
         """A quick restart can fall between two reports of the kubelet. pod: the same one now."""
@@ -69,6 +73,7 @@ class Interruption:
     why: str
     start: OutageStart | None
     is_planned: bool = False
+    is_over: bool = False  # a pod is Ready again
 
 
 class ServiceWatch:
@@ -80,6 +85,7 @@ class ServiceWatch:
         self._sound: dict[str, Workload] = {}  # as they were when they last served
         self._troubled: list[Workload] = []
         self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
+        self._last_servers = LastServers(parts, catalog.cache)
         self._unserved_at: dict[tuple[str, str], float] = {}
         self._undialed_at: dict[str, float] = {}  # by run
         self._cut_off: dict[str, str] = {}  # the runs that fell silent on a broken node and still are, by pod UID
@@ -105,8 +111,19 @@ class ServiceWatch:
 
     def inherit(self, workload: str, pod: Obj, longest_s: float, restarts: int) -> None:
         """Take an earlier leader's word that the pod has served."""
-        service = Service(pod, None, restarts, longest_s, is_confirmed=True)
-        self._services.setdefault(workload, {}).update(dict.fromkeys(claims_of(pod), service))
+        services = self._services.setdefault(workload, {})
+        for claim in claims_of(pod):
+            run = services[claim].run if claim in services else None
+            services[claim] = Service(pod, None, restarts, longest_s, is_confirmed=True, run=run, is_interrupted=True)
+
+    def note_recovery(self, workload: str, pods: Mapping[str, Obj]) -> None:
+        """Note the pod that has ended each claim's outage, so that the change of pods is not reported again."""
+        for claim, pod in pods.items():
+            self._note_service(self._services.setdefault(workload, {}), claim, pod)
+        self._save(workload)
+
+    def _save(self, workload: str) -> None:
+        self._last_servers.save(workload, {claim: e.run for claim, e in self._services[workload].items() if e.run})
 
     def distrust(self, pod: Obj) -> None:
         """Take an earlier leader's word that a Ready pod does not serve, until this leader has looked for itself."""
@@ -175,9 +192,10 @@ class ServiceWatch:
         return found
 
     def _select_changed(self, workloads: list[Workload]) -> list[Workload]:
-        if len(self._services) > len(workloads):
-            self._services = {each.id: self._services.get(each.id, {}) for each in workloads}
-            self._sound = {name: each for name, each in self._sound.items() if name in self._services}
+        self._last_servers.keep_only(names := {each.id for each in workloads})
+        for name in self._services.keys() - names:
+            del self._services[name]
+            self._sound.pop(name, None)
         has_doubts = bool(self.sightings.unanswered or self.sightings.probe_events)
         return [w for w in workloads if self._sound.get(w.id) is not w or (has_doubts and self._is_doubted(w))]
 
@@ -188,6 +206,10 @@ class ServiceWatch:
     def _check(
         self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
     ) -> Iterator[Interruption]:
+        if workload.id not in self._services:
+            self._services[workload.id] = restored = {}
+            for claim, run, pod in self._last_servers.restore(workload):
+                restored[claim] = Service(pod, None, run.restarts, run=run)
         now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), workload.list_server_pods()
         for pod in (pod for pod in pods if is_ready(pod) and node_of(pod) not in dead_nodes):
             if why := self._explain_failure(pod):
@@ -203,7 +225,12 @@ class ServiceWatch:
             up = [pod for pod in users if is_ready(pod) and uid_of(pod) not in self.failed_pods]
             up = [pod for pod in up if not (last and pod is same and last.has_restarted(pod))]
             if up:
-                is_sound &= self._note_service(services, claim, same if same and same in up else up[0])
+                pod = same if same and same in up else up[0]
+                if last and (missed := self._describe_missed(workload, last, pod)):
+                    is_sound, last.is_interrupted = False, True
+                    yield missed
+                else:
+                    is_sound &= self._note_service(services, claim, pod)
                 continue
             is_sound = False
             self._unserved_at[workload.id, claim] = since = unserved_at.get((workload.id, claim), now)
@@ -212,14 +239,15 @@ class ServiceWatch:
                     last.is_confirmed, last.restarts = True, max(last.restarts, reached)
                 last.has_failed |= same is not None and not is_terminating(same)
                 last.end_run(now)
-            if any(node_of(pod) in dead_nodes for pod in users):
-                continue
+            is_stranded = any(node_of(pod) in dead_nodes for pod in users)
             if last is not None:
-                found = self._describe_end(workload, last.pod, same, since)
+                found = None if is_stranded else self._describe_end(workload, last, same, since)
+                last.is_interrupted |= is_stranded or found is not None
             else:
-                found = self._describe_no_start(workload, claim, users, since)
+                found = None if is_stranded else self._describe_no_start(workload, claim, users, since)
             if found is not None:
                 yield found
+        self._save(workload.id)
         if is_sound:
             self._sound[workload.id] = workload
         else:
@@ -235,29 +263,53 @@ class ServiceWatch:
         if service.since is None:
             starts = (each.running_since for each in list_servers(pod))
             service.since = max(filter(None, starts), default=self._parts.now())
-        service.pod, service.has_failed = pod, False
+        service.pod, service.run, service.has_failed, service.is_interrupted = pod, Run.of(pod), False, False
         if is_probed(pod):
             service.is_confirmed, service.restarts = True, count_restarts(pod)  # this restart has not failed
         return True
 
-    def _describe_end(self, workload: Workload, served: Obj, pod: Obj | None, since: float) -> Interruption | None:
-        """served: the pod as it last served. pod: the same one now, unless it is gone or has ended."""
-        claims, cache = frozenset(claims_of(served)), self._catalog.cache
+    def _describe_missed(self, workload: Workload, last: Service, pod: Obj) -> Interruption | None:
+        """Return an outage that began and ended between two looks, as while the leader changed. pod: is Ready now."""
+        if last.is_interrupted or last.run is None:
+            return None
+        run = Run.of(pod)
+        if run == last.run or run.ready_at < last.run.ready_at:  # this daemon's watch may be behind the last leader's
+            return None
+        found_at = min(run.ready_at or inf, self._parts.now())
+        if run.uid == last.run.uid:
+            why = f"pod {run.pod} was {'restarted' if run.restarts > last.run.restarts else 'unready'}"
+            start = self._find_start(last, pod) or OutageStart(found_at, f"pod {run.pod} was still unready", False)
+            return Interruption(workload, frozenset(claims_of(pod)), pod, why, start, is_over=True)
+        if any(uid_of(each) == last.run.uid and not is_terminating(each) for each in workload.pods):
+            return None  # two pods share the claim
+        found = self._describe_deletion(workload, last, found_at)
+        was_ready_before = found.start and run.created_at < int(found.start.at) and run.ready_at <= found.start.at
+        return None if was_ready_before else replace(found, is_over=True)
+
+    def _describe_end(self, workload: Workload, last: Service, pod: Obj | None, since: float) -> Interruption | None:
+        """pod: the one that served, as it is now, unless it is gone or has ended."""
         if pod is not None and not is_terminating(pod):
             why = self.failed_pods.get(uid_of(pod)) or judge_pod(pod).why or f"pod {name_of(pod)} was restarted"
-            return Interruption(workload, claims, pod, why, self._find_start(served, pod))
-        if self._parts.now() - since < _DELETION_S:
-            return None
+            return Interruption(workload, frozenset(claims_of(pod)), pod, why, self._find_start(last, pod))
+        return None if self._parts.now() - since < _DELETION_S else self._describe_deletion(workload, last, since)
+
+    def _describe_deletion(self, workload: Workload, service: Service, since: float) -> Interruption:
+        """since: when the pod was found gone."""
+        served, claims, cache = service.pod, frozenset(claims_of(service.pod)), self._catalog.cache
         known = (find(POD, name_of(served), workload.namespace) for find in (cache.get, cache.last_seen))
         last = next((each for each in known if each and uid_of(each) == uid_of(served)), served)
         judged = judge_pod(last)
         is_planned = judged.state is not PodState.ENDED
-        why = judged.why or f"pod {name_of(last)} was deleted"
-        start = find_service_end(served, last) or OutageStart(since, f"pod {name_of(last)} was gone", False)
+        why = (judged.why if last.get("status") else "") or f"pod {name_of(last)} was deleted"
+        created = (read_creation(pod) for pod in workload.list_server_pods() if claims & {*claims_of(pod)})
+        since = min([since, *(at for at in created if at > read_creation(served))])
+        start = find_service_end(served, last, ready_at=service.run.ready_at if service.run else None) or OutageStart(
+            since, f"pod {name_of(last)} was gone", False
+        )
         return Interruption(workload, claims, last, why, start, is_planned)
 
     def _describe_no_start(self, workload: Workload, claim: str, users: list[Obj], since: float) -> Interruption | None:
-        """This leader has not seen the claim served, as after a scale-up or a change of leader."""
+        """No leader has seen the claim served, as after a scale-up."""
         pod = users[0] if users else None
         judged = judge_pod(pod)
         restarts = self.sightings.find_reached_run(pod) if pod and not is_terminating(pod) else None
@@ -269,12 +321,13 @@ class ServiceWatch:
             return Interruption(workload, frozenset((claim,)), None, "it has no pod", start)
         if restarts is not None:
             self.inherit(workload.id, pod, 0.0, restarts)
-            start = self._find_start(pod, pod) or start
+            start = self._find_start(self._services[workload.id][claim], pod) or start
         why = self.failed_pods.get(uid_of(pod)) or judged.why
         return Interruption(workload, frozenset(claims_of(pod)), pod, why, start)
 
-    def _find_start(self, served: Obj, pod: Obj) -> OutageStart | None:
-        return find_service_end(served, pod, self._find_kill(pod), self.sightings.unanswered.get(uid_of(pod)))
+    def _find_start(self, last: Service, pod: Obj) -> OutageStart | None:
+        failure, ready_at = self.sightings.unanswered.get(uid_of(pod)), last.run.ready_at if last.run else None
+        return find_service_end(last.pod, pod, self._find_kill(pod), failure, ready_at)
 
     def _list_probe_events(self, pod: Obj) -> list[PodEvent]:
         return [each for each in self.sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
