@@ -82,7 +82,9 @@ class Verdicts:
         has_left = workload.failover is not None and workload.failover.phase not in ("waiting", "fencing")
         next_nodes = {node for pod, node in workload.pods.items() if down and node and pod not in workload.ready}
         next_nodes -= set() if has_left else down
-        return judge(each for each in found if each.node not in next_nodes or look_up(each.code).answer != NO)
+        verdict = judge(each for each in found if each.node not in next_nodes or look_up(each.code).answer != NO)
+        is_down = workload.is_down and any(each.code == "workload-not-ready" for each in found)
+        return Verdict(MOVING) if is_down and verdict.answer == YES else verdict
 
     def judge_instance(self, top: ResourceStatus, leaf: ResourceStatus) -> Verdict:
         """top: the resource that the instance belongs to. The parts of a group or set share their obstacles."""

@@ -26,6 +26,7 @@ _FORGET_S = 600.0  # after a workload has left the status
 
 _LABEL_LOST = "label-lost"
 _OWED = "all-clear owed"  # after a failover, and while a message is on its way
+_MAY_BE_DOWN = ("workload-not-ready", "workload-unreachable", "probe-timed-out")
 _RANKS = {UNSURE: 1, WAIT: 2, NO: 3}
 _WORDS = {  # the task and the summary of each state's message
     YES: ("can_fail_over", "can fail over again"),
@@ -75,11 +76,13 @@ class ProtectionAlerts(Chore):
     def _note(self, status: StatusDoc) -> None:
         lost = {each.resource: Verdict(_LABEL_LOST, (each,)) for each in status.found if each.code == _LABEL_LOST}
         self._status, self._verdicts, now = status, dict(Verdicts(status).judge_all()) | lost, self._clock()
+        doubted = {each.resource for each in status.found if each.code in _MAY_BE_DOWN}
         for name in {*self._verdicts, *self._told, *self._since}:
             state = self._verdicts[name].answer if name in self._verdicts else ""
+            state = MOVING if state == YES and name in doubted else state
             if name not in self._since or self._since[name][0] != state:
                 self._since[name] = state, now
-            if state == MOVING:
+            if state == MOVING and self._verdicts[name].reasons:  # a mere restart needs no all-clear
                 self._told.setdefault(name, _OWED)
             elif not state and now - self._since[name][1] >= _FORGET_S:
                 for table in (self._told, self._since, self._cleared_at):

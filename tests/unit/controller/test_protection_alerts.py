@@ -5,6 +5,7 @@ from fixtures.checked_world import MemoryStore
 
 from hamgr.alerts.message import message_of
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.api.verdict import Verdicts
 from hamgr.controller.status.protection_alerts import FLAPPING_LASTS_S, KEY, LASTS_S, ProtectionAlerts
 from hamgr.store.shared import StoredRecord
 
@@ -64,6 +65,17 @@ def test_a_failover_ends_with_an_all_clear_even_from_another_leader(site):
     assert site.hold("workload-down", 1) == []
     site.lead()
     assert site.hold() == [ALL_CLEAR]
+
+
+@pytest.mark.parametrize("code", ["workload-not-ready", "workload-unreachable", "probe-timed-out"])
+def test_the_all_clear_waits_until_the_workload_serves(site, code):
+    assert site.hold(code) + site.hold() == []
+    assert [site.hold(each) for each in ("no-second-node", code, "")] == [[WARNING], [], [ALL_CLEAR]]
+
+
+def test_the_answer_is_not_yes_while_no_pod_serves(site):
+    site.hold("workload-not-ready")
+    assert str(dict(Verdicts(site.status).judge_all())["db"]) == "in progress"
 
 
 def test_only_a_worse_answer_follows_a_warning(site):
