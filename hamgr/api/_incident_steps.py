@@ -71,7 +71,7 @@ def list_steps(story: Story) -> Iterator[Happened]:
                 yield Happened(at, "proved", event.text)
             case "fencing_held" | "not_isolated" | "pod_replaced":
                 yield Happened(at, "fence", event.text)
-            case "attacher_replaced" | "attacher_lease_released" | "attacher_took_over":
+            case "attacher_replaced" | "attacher_lease_released" | "attacher_took_over" | "attacher_lost":
                 yield Happened(at, "attacher", event.text)
             case "transition_ended" if noted is ends[-1]:
                 yield Happened(at, "ended", event.text)

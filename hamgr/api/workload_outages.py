@@ -8,6 +8,8 @@ from dataclasses import replace
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Outage, seconds, text_of
 
+_ATTACHER_WAITS = ("attacher_lost", "attacher_lease_released", "attacher_took_over")
+
 
 def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
     """A protected workload is down until Kubernetes calls its next pod ready."""
@@ -32,18 +34,22 @@ def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
             starts.append((losses.get(event.node), waits.get(event.node)))
         elif event.code in WORKLOAD_EVENTS:
             running.get((event.resource, event.data.get("source")), []).append(event)
-    takeovers = [seconds(event.at) for event in events if event.code == "attacher_took_over"]
+    attachers = [event for event in events if event.code in _ATTACHER_WAITS]
     for own, (loss, awaited_at) in zip(outages, starts, strict=True):
-        yield _charge_attacher(_measure(own, loss, awaited_at), takeovers if loss else ())
+        yield _charge_attacher(_measure(own, loss, awaited_at), attachers)
 
 
-def _charge_attacher(outage: Outage, takeovers: Iterable[float]) -> Outage:
+def _charge_attacher(outage: Outage, events: Iterable[Event]) -> Outage:
     """No disk moved until the next attacher had the Lease of the lost one, so that time is not the disk's."""
     if "disk" not in outage.spent:
         return outage
     spent, at = list(outage.spent.items()), list(outage.spent).index("disk")
     asked_at, disk_s = seconds(outage.since) + sum(took_s for _, took_s in spent[:at]), spent[at][1]
-    if waited_s := next((round(each - asked_at, 3) for each in takeovers if 0 < each - asked_at < disk_s), 0.0):
+    during = [each for each in events if seconds(outage.since) < seconds(each.at) < asked_at + disk_s]
+    takeovers = [round(seconds(each.at) - asked_at, 3) for each in during if each.code == "attacher_took_over"]
+    if during and not takeovers:
+        spent[at] = "attacher and disk", disk_s
+    elif waited_s := next((each for each in takeovers if each > 0), 0.0):
         spent[at : at + 1] = ("attacher", waited_s), ("disk", round(disk_s - waited_s, 3))
     return replace(outage, spent=dict(spent))
 

@@ -63,13 +63,15 @@ class AttacherLease(Chore):
         lost = set(self._lost)
         attachments = list(map(attachment_of, self._cache.list(VOLUME_ATTACHMENT))) if self._attachers else []
         is_waiting = any(each.leaving and each.node in self._lost for each in attachments)
-        self.findings = tuple(self._report_wait()) if is_waiting else ()
+        before, self.findings = self.findings, tuple(self._report_wait()) if is_waiting else ()
         is_recent = any(self._clock() < at + _AWAITS_DETACH_S for at in self._lost.values())
         self.pause_s = 0.25 if is_waiting or (is_recent and self._attachers) else 2.0
         if self._clock() >= self._names_due_at:
             with suppress(Forbidden, NotFound):
                 self._names = list_granted_names(self._kube, "update", LEASE.plural, NAMESPACE)
             self._names_due_at = self._clock() + _RIGHTS_EVERY_S
+        if self.findings and not (before or self._names):  # without the Lease, nothing shows when this wait ends
+            self.news.append(("attacher_lost", self.findings[0].text))
         # An old attacher that still lives could finish any other operation after its successor has undone it.
         is_settled = all(each.attached and (not each.leaving or each.node in self._lost) for each in attachments)
         holding: set[str] = set()

@@ -158,6 +158,13 @@ def test_the_next_holder_of_the_lease_is_reported_once():
     assert [code for code, _ in cluster.chore.news] == ["attacher_lease_released", "attacher_took_over"]
 
 
+def test_without_the_right_the_loss_of_an_attacher_is_reported_once():
+    cluster = Cluster(granted=())
+    cluster.list_releases(6)
+    cluster.list_releases(1)
+    assert [code for code, _ in cluster.chore.news] == ["attacher_lost"]
+
+
 def test_without_the_right_the_replacement_waits_for_nothing():
     assert not lose_holder_before_its_detach(granted=()).chore.is_release_ahead("n1")
 

@@ -139,7 +139,11 @@ def test_a_kubelet_that_has_stopped_earlier_does_not_shorten_the_wait():
     assert world.cut(60) == pytest.approx(10)
 
 
-def test_the_incident_names_the_shares_of_the_wait_and_of_the_attacher():
+@pytest.mark.parametrize(
+    ("code", "shares"),
+    [("attacher_took_over", {"attacher": 4, "disk": 5.5}), ("attacher_lost", {"attacher and disk": 9.5})],
+)
+def test_the_incident_names_the_shares_of_the_wait_and_of_the_attacher(code, shares):
     world = CutWorld()
     world.cut(60)
     (record,) = world.fencer.running.values()
@@ -147,14 +151,14 @@ def test_the_incident_names_the_shares_of_the_wait_and_of_the_attacher():
     world.kube.change(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n3"), metadata={"deletionTimestamp": "now"})
     world.report_fence(record)
     world.pass_time(4)
-    world.events.append(Event(text_of(world.time), "attacher_took_over", "", "warning"))
+    world.events.append(Event(text_of(world.time), code, "", "warning"))
     world.pass_time(5)
     world.detach("db", "n3")
     world.add_pod("db", 2, "n2", READY)
     world.attach("db", "n2", attached=True)
     world.end_fence(record)
     (outage,) = list_workload_outages(world.events)
-    shares = {"waiting": 8, "attacher": 4, "disk": 5.5}
+    shares = {"waiting": 8} | shares
     assert {owner: outage.spent[owner] for owner in shares} == pytest.approx(shares, abs=0.6)
     assert sum(outage.spent.values()) == pytest.approx(outage.took_s, abs=0.01)
 
