@@ -20,6 +20,7 @@ from hamgr.executor.registry import Registry
 from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.kube.objects import Obj
 from hamgr.kube.occupancy import Occupancy
+from hamgr.protection._serving import Unserving
 from hamgr.protection.catalog import Catalog
 
 
@@ -55,6 +56,7 @@ class Parts:
     abandoned: list[Obj] = field(default_factory=list)  # by `DisklessPods`: deleted pods whose nodes are still dead
     unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
     store_delay_s: Callable[[], float] = float  # as `Store.delay_s`
+    unserving: Unserving = field(default_factory=Unserving)  # by `Failovers`
 
     @property
     def protects_workloads(self) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from hamgr.cluster.membership import UP
+from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.parts import Parts
 from hamgr.doctor.facts import make_judge as make_judge
 from hamgr.fencer.records import Protected
@@ -15,7 +15,7 @@ from hamgr.protection.fenceability import Fenceability
 def make_current_judge(parts: Parts, cache: Cache) -> Fenceability:
     cluster = parts.cluster
     assert cluster.file is not None
-    down = [node for node in cluster.nodes if parts.cluster_state.membership(node) not in UP]
+    down = [node for node in cluster.nodes if read_node_life(parts, node) is not NodeLife.UP]
     judge = make_judge(cache, cluster.file, cluster.cib(), parts.catalog, parts.settings.power_fence)
     return replace(judge, nodes=cluster.nodes, down=down, rehearsed=parts.rehearsed)
 

@@ -15,18 +15,18 @@ from hamgr.cib.durations import parse_ms
 from hamgr.controller.fencing.protected_targets import make_current_judge
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._permission import explain_refusal
 from hamgr.controller.protection.facts import explain_missing_pod
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.steps import Facts, Owner, Phase, Step, choose_step
-from hamgr.controller.protection.view import is_serving
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
-from hamgr.fencer.protected import explain_hold
-from hamgr.kube.nodes import is_declared_off, ready
+from hamgr.kube.nodes import is_declared_off
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.planner.fence_cost import DETECTION_S
+from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Placement, Workload
@@ -88,15 +88,12 @@ class DisklessPods:
     def _explain_hold(self, workload: Workload, node: str, due: Collection[str]) -> str:
         """Return why its pods stay on the dead node for now, or ""."""
         parts = self._parts
-        if not parts.cluster.options().fencing:
-            return "fencing is disabled (fencing-enabled: false)"
-        if node not in due:
+        if node not in due and parts.cluster.options().fencing:
             is_waiting = parts.clock() < self._due_at[node]
             return f"node {node} still has time to return" if is_waiting else self._explain_guard(node)
         judge, placement = make_current_judge(parts, self._catalog.cache), Placement((workload,), node, frozenset())
-        if (target := judge.describe(placement)) is None:
-            return "; ".join(judge.find_refusals(placement))
-        return str(explain_hold(target, node, bool(ready(parts.observations.node_object(node) or {}))) or "")
+        target = judge.describe(placement) or "; ".join(judge.find_refusals(placement))
+        return explain_refusal(parts, target, placement, None)  # the node's fence has passed the guards
 
     def _explain_guard(self, node: str) -> str:
         return str(self._leader.fences.refusal(node) or f"the fence of node {node} has not begun")

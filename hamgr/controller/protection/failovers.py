@@ -112,6 +112,8 @@ class Failovers:
         except Exception:  # as above
             log.exception("unready_nodes_not_checked")
         self.acquitted_nodes = self._moves.list_acquitted_nodes(self._list_open(), holders.records)
+        failed = frozenset(self._watch.failed_pods).union(*(each.unserving for each in self._list_open()))
+        self._parts.unserving.dead_nodes, self._parts.unserving.failed_pods = holders.dead_nodes, failed
         self._watch.ask(frozenset(self._asked))
         self._reports.follow(subjects)
         self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
@@ -128,7 +130,7 @@ class Failovers:
             own.append(Failover(name, node, set(claims), fenced_at or self._parts.now(), fenced_at))
 
     def _observe_outages(self, holders: Holders) -> bool:
-        """Begin to follow what is down on live nodes. Return whether the status has changed."""
+        """Open the outages on live nodes. Return whether the status has changed."""
         watch, has_begun = self._watch, False
         before = watch.failed_pods, watch.findings
         for found in watch.find_interruptions(holders.dead_nodes):
@@ -230,7 +232,7 @@ class Failovers:
             last=dict(self._journal.last),
             contests=tuple(filter(None, map(_report_contest, self._list_open()))),
             observed={name: [observe(each) for each in own if each.is_observed] for name, own in down.items()},
-            failed_pods=frozenset(self._watch.failed_pods).union(*(each.unserving for each in self._list_open())),
+            failed_pods=self._parts.unserving.failed_pods,
             doubts=tuple(each for each in self._watch.findings if not down.get(each.resource)),
         )
 

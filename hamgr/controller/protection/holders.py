@@ -9,17 +9,18 @@ from functools import cached_property
 
 from hamgr.backoff import doubled
 from hamgr.cluster.membership import UP, MembershipState
+from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.fencing.describe import make_workload_target
 from hamgr.controller.fencing.protected_targets import make_current_judge
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._permission import explain_refusal
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.steps import Fence, Holder
 from hamgr.fencer.levels import volume
-from hamgr.fencer.protected import explain_hold
 from hamgr.fencer.reasons import Reason, reason, render
 from hamgr.fencer.records import FenceRecord, Outcome, Phase, Protected
-from hamgr.kube.nodes import condition, ready
+from hamgr.kube.nodes import condition
 from hamgr.kube.pods import is_ready
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability, merge_sharers
@@ -35,18 +36,16 @@ _DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-conteste
 
 
 class Loss(Enum):
-    LOST = auto()  # the scheduler has its fence begun
+    LOST = auto()  # the scheduler orders its fence
     FENCED = auto()
     KUBELET = auto()  # its hamgrd lives
     DELETED = auto()  # it still answers
 
 
 def list_dead_nodes(parts: Parts, leader: Leader) -> frozenset[str]:
+    down = (node for node, state in parts.cluster_state.memberships.items() if state not in UP)
     return frozenset(
-        node
-        for node, state in parts.cluster_state.memberships.items()
-        if state is MembershipState.LOST or (state is MembershipState.FENCED and not leader.node_monitor.is_alive(node))
-        if not parts.observations.is_only_sick(node)
+        node for node in down if read_node_life(parts, node, leader.node_monitor.is_alive) in NodeLife.DEAD
     )
 
 
@@ -77,7 +76,7 @@ class Holders:
         return Loss.DELETED if obj is None else None
 
     def find_placement(self, failover: Failover) -> Placement | None:
-        """Return what the failover still has on a node that is dead, or that a running fence takes it from."""
+        """Return the failover's pods and disks on a node that is dead or being fenced."""
         running = (each for each in self.records if each.outcome is Outcome.PENDING and _takes(each, failover))
         for node in dict.fromkeys((*(each.target.node for each in running), *self.losses)):
             for placement in self._catalog.list_placements(node):
@@ -115,16 +114,10 @@ class Holders:
         if loss is Loss.DELETED:
             text = f"the Node object {node} was deleted, but the machine still answers"
             return replace(holder, hold=f"{text}. To move the disk now, run `hamgr fence {node}`")
-        if not self._parts.cluster.options().fencing:
-            return replace(holder, hold="fencing is disabled (fencing-enabled: false)")
-        if isinstance(target := self.find_target(failover, placement), str):
-            return replace(holder, hold=target)
-        is_node_ready = bool(ready(self._parts.observations.node_object(node) or {}))
-        if held := explain_hold(target, node, is_node_ready, may_keep_pod=bool(placement.pods)):
-            return replace(holder, hold=str(held))
-        fence, refusal = self._choose_fence(placement, here), self.ask_guard(node)
-        if refusal is not None and refusal.code != "fences-failed":
-            return replace(holder, hold=str(refusal))
+        target, refusal = self.find_target(failover, placement), self.ask_guard(node)
+        if (hold := explain_refusal(self._parts, target, placement, refusal)) or isinstance(target, str):
+            return replace(holder, hold=hold)
+        fence = self._choose_fence(placement, here)
         has_power = bool(self._judge.list_power_levels(node))
         if has_power and (loss is Loss.LOST or refusal is not None):  # the fence of the node escalates by itself
             needs_power = target.unprovable or holder.has_detach_failed
@@ -198,7 +191,7 @@ def _is_stalled(record: FenceRecord, now: float, limit_s: float) -> bool:
 
 
 def _sum_up_attempts(node: str, own: Sequence[FenceRecord], workload: str, now: float) -> Holder:
-    """Return what follows from the fences that have ended or skipped the workload."""
+    """Return the last error and the pause, from the fences that have ended or skipped the workload."""
     over = [each for each in own if each.outcome is not Outcome.PENDING or workload in each.skipped]
     if not over:
         return Holder(node)

@@ -14,6 +14,7 @@ from hamgr.backoff import doubled
 from hamgr.controller.fencing.describe import make_workload_target
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._permission import explain_refusal
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders
 from hamgr.controller.protection.kube_reports import KubeReports
@@ -179,14 +180,12 @@ class Moves:
             or self._explain_limit(failover, holders.records)
         ):
             return why
-        if isinstance(target := holders.find_target(failover, placement), str):
-            return target
-        if why := target.contested or target.keep or target.wait or target.unprovable:
+        target, guard = holders.find_target(failover, placement), holders.ask_guard(placement.node)
+        if why := explain_refusal(self._parts, target, placement, guard, is_move=True):
             return why
         if not self._choose_levels(placement, fault):
             return f"only a fence of the whole node can end its pod. Run `hamgr fence {placement.node}`"
-        refusal = holders.ask_guard(placement.node)
-        return "" if refusal is None or refusal.code == "fences-failed" else str(refusal)
+        return ""
 
     def _explain_wide_fault(self, failover: Failover, node: str, fault: Fault, others: Collection[Failover]) -> str:
         nodes = list(map(name_of, self._catalog.cache.list(NODE)))

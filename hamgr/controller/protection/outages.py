@@ -17,7 +17,6 @@ from hamgr.controller.protection.outage_start import OutageStart, find_outage_st
 from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
 from hamgr.controller.protection.sightings import name_server
 from hamgr.controller.protection.steps import Owner
-from hamgr.controller.protection.view import is_serving
 from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
@@ -27,6 +26,7 @@ from hamgr.kube.pods import has_ended, is_of_job, is_ready, node_of
 from hamgr.kube.takers import allows_sharing, is_exclusive
 from hamgr.kube.volumes import claims_of, written_claims
 from hamgr.kube.workloads import find_parent
+from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Workload
@@ -48,7 +48,7 @@ class Outages:
         self._leads_since = parts.now()
 
     def record_interruption(self, failover: Failover, found: Interruption) -> None:
-        """Record an outage on a live node, with what the next leader must know about the pod."""
+        """Record an outage on a live node, with the history of its pod."""
         failover.is_planned, failover.step = found.is_planned, replace(failover.step, owner=Owner.APPLICATION)
         failover.is_missed = found.is_over
         data = _encode_start(found.start) | ({} if found.is_planned else {"unasked": True})
@@ -68,7 +68,7 @@ class Outages:
             fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
         if failover.is_inherited:
             self._inherit(failover, pods)
-        ready = [pod for pod in pods if uid_of(pod) not in fenced and is_serving(pod, holders.dead_nodes)]
+        ready = [pod for pod in pods if is_serving(pod, holders.dead_nodes, fenced)]
         own_pods = (pod for pod in ready if failover.is_down and not failover.claims.isdisjoint(claims_of(pod)))
         failover.unserving = frozenset(uid_of(pod) for pod in own_pods if not self._watch.is_back(pod))
         serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)

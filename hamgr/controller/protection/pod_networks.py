@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
-from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
+from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.sightings import Sightings
@@ -98,8 +98,7 @@ class PodNetworks(Chore):
 
 
 def is_lost(parts: Parts, node: str) -> bool:
-    is_down = parts.cluster_state.membership(node) in (MembershipState.LOST, MembershipState.FENCED)
-    return is_down and not parts.observations.is_only_sick(node)
+    return read_node_life(parts, node) in NodeLife.AWAY
 
 
 def has_address(pod: Obj) -> bool:

@@ -19,9 +19,10 @@ from hamgr.controller.protection.sightings import Sightings, name_run, name_serv
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
 from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
-from hamgr.kube.pods import PodState, is_of_job, is_ready, judge_pod, node_of
+from hamgr.kube.pods import PodState, is_of_job, judge_pod, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
+from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import count_restarts, is_probed, list_servers
 from hamgr.protection.workloads import Workload
@@ -110,7 +111,7 @@ class ServiceWatch:
         return {claim: each.pod for claim, each in self._services.get(workload, {}).items()}
 
     def inherit(self, workload: str, pod: Obj, longest_s: float, restarts: int) -> None:
-        """Take an earlier leader's word that the pod has served."""
+        """Note that the pod has served under an earlier leader."""
         services = self._services.setdefault(workload, {})
         for claim in claims_of(pod):
             run = services[claim].run if claim in services else None
@@ -126,7 +127,7 @@ class ServiceWatch:
         self._last_servers.save(workload, {claim: e.run for claim, e in self._services[workload].items() if e.run})
 
     def distrust(self, pod: Obj) -> None:
-        """Take an earlier leader's word that a Ready pod does not serve, until this leader has looked for itself."""
+        """Treat a Ready pod as down, as the last leader did, until this leader has checked it."""
         self.sightings.inherited = {**self.sightings.inherited, uid_of(pod): self._parts.now()}
         self._ask_pods()
 
@@ -172,7 +173,7 @@ class ServiceWatch:
         return any((kind, name_of(obj)) == find_parent(pod) and obj["spec"].get("replicas", 1) for kind, obj in users)
 
     def find_interruptions(self, dead_nodes: Collection[str]) -> list[Interruption]:
-        """Return what is down now, or has restarted since the last call. A dead node's outages are found elsewhere."""
+        """Return the outages on live nodes, including those that have begun and ended since the last call."""
         workloads, sightings = self._catalog.list_workloads(), self.sightings
         seen = workloads, sightings.reached, sightings.unanswered, sightings.probe_events
         if any(now is not before for now, before in zip(seen, self._checked, strict=True)):
@@ -211,7 +212,7 @@ class ServiceWatch:
             for claim, run, pod in self._last_servers.restore(workload):
                 restored[claim] = Service(pod, None, run.restarts, run=run)
         now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), workload.list_server_pods()
-        for pod in (pod for pod in pods if is_ready(pod) and node_of(pod) not in dead_nodes):
+        for pod in (pod for pod in pods if is_serving(pod, dead_nodes)):
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
             else:
@@ -222,7 +223,7 @@ class ServiceWatch:
         for claim in sorted(wanted):
             users, last = [pod for pod in pods if claim in claims_of(pod)], services.get(claim)
             same = next((pod for pod in users if last and uid_of(pod) == uid_of(last.pod)), None)
-            up = [pod for pod in users if is_ready(pod) and uid_of(pod) not in self.failed_pods]
+            up = [pod for pod in users if is_serving(pod, (), self.failed_pods)]  # `Outages` follows dead nodes
             up = [pod for pod in up if not (last and pod is same and last.has_restarted(pod))]
             if up:
                 pod = same if same and same in up else up[0]

@@ -12,8 +12,8 @@ from functools import partial
 
 import structlog
 
-from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
+from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.fencer.reasons import SICK_NODE
@@ -137,7 +137,7 @@ class TaintSweeper:
 
     def _is_up(self, node: Obj) -> bool:
         name, parts = name_of(node), self._parts
-        is_down = parts.cluster_state.membership(name) in (MembershipState.LOST, MembershipState.FENCED)
+        is_down = read_node_life(parts, name) in NodeLife.EXPELLED
         return not (is_down and name in parts.cluster.nodes) and bool(ready(node))
 
     def find_stale_mount(self, node: Obj) -> str:

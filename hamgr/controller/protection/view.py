@@ -10,14 +10,9 @@ from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus,
 from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import Obj, is_terminating, uid_of
-from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.objects import Obj, is_terminating
+from hamgr.protection._serving import is_serving as is_serving
 from hamgr.protection.workloads import Workload
-
-
-def is_serving(pod: Obj, dead_nodes: frozenset[str]) -> bool:
-    """A pod on a crashed node stays Ready in Kubernetes for most of a minute."""
-    return is_ready(pod) and node_of(pod) not in dead_nodes
 
 
 class ObservedOutage(NamedTuple):
@@ -45,7 +40,7 @@ class FailoverView:
     doubts: Sequence[Finding] = ()
 
     def is_serving(self, pod: Obj) -> bool:
-        return is_serving(pod, self.dead_nodes) and not (self.failed_pods and uid_of(pod) in self.failed_pods)
+        return is_serving(pod, self.dead_nodes, self.failed_pods)
 
     def describe(self, workload: str) -> FailoverStatus | None:
         last, running = self.last.get(workload), [state for _, state in self.running.get(workload, ())]

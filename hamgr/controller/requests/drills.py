@@ -92,7 +92,7 @@ class Drills:
             while time.monotonic() < until:
                 probes.begin(self._questions(), executor.look)
                 time.sleep(_LOOKS_EVERY_S)
-                samples += probes.take() + sample_readiness(self._parts.catalog)
+                samples += probes.take() + sample_readiness(self._parts.catalog, self._parts.unserving)
                 if samples and time.monotonic() - told_at >= _TELLS_EVERY_S:
                     tell(api.Probed(tuple(samples)))
                     samples, told_at = [], time.monotonic()

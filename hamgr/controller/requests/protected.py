@@ -14,8 +14,9 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.fencer.records import Target
 from hamgr.kube.objects import name_of, uid_of
-from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
+from hamgr.protection._serving import Unserving, is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.workloads import Placement
 
@@ -59,11 +60,11 @@ def _make_target(parts: Parts, catalog: Catalog, placement: Placement) -> Target
     return replace(make_workload_target(parts, placement, protected), alive=can_stop, ordered=True)
 
 
-def sample_readiness(catalog: Catalog | None) -> list[Sample]:
-    """Return for a drill whether all pods of each workload are ready."""
-    samples = []
+def sample_readiness(catalog: Catalog | None, unserving: Unserving | None = None) -> list[Sample]:
+    """Return for a drill whether all pods of each workload serve."""
+    samples, known = [], unserving or Unserving()
     for workload in catalog.list_workloads() if catalog else ():
-        nodes = sorted(node_of(pod) for pod in workload.pods if is_ready(pod))
+        nodes = sorted(node_of(pod) for pod in workload.pods if is_serving(pod, known.dead_nodes, known.failed_pods))
         if workload.replicas:
             samples.append(Sample(workload.id, ",".join(nodes), round(time.time(), 3), len(nodes) >= workload.replicas))
     return samples

@@ -12,7 +12,7 @@ from hamgr.api.failovers import Failovers
 from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.protection.sightings import Reached, Unanswered, name_run
-from hamgr.controller.requests.protected import find_protected_target
+from hamgr.controller.requests.protected import find_protected_target, sample_readiness
 from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
 from hamgr.kube.nodes import CSI_NODE_IDS, SICK
@@ -100,6 +100,12 @@ def test_a_restarted_pod_that_does_not_answer_hamgr_may_be_down_and_its_outage_h
     ((outage,),) = (each.outages for each in world.list_incidents())
     assert (outage.took_s <= 1, outage.served, world.list_moves()) == (True, False, [])
     assert "so it may still be down" in world.events[-1].text
+
+
+def test_a_drill_does_not_count_a_ready_pod_on_a_dead_node(world):
+    world.crash("n3")
+    world.pass_time(1)
+    assert [each.node for each in sample_readiness(world.catalog, world.parts.unserving)] == [""]
 
 
 def test_a_rollout_is_a_planned_outage_and_no_failover(world):
