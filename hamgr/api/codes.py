@@ -13,6 +13,7 @@ ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
+COMMITS_UNSYNCED = "commits-unsynced"
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +154,7 @@ _NOTICES = """
     heartbeats-blocked ignores-sigterm kubelet-port-closed labels-unseen last-resort-node load-balancer-mode
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
-    connections-not-reset
+    commit-sync-unseen commits-unsynced connections-not-reset
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
     no-disk store-not-restorable

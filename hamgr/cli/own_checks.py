@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
 
-from hamgr.api.codes import YES, look_up
+from hamgr.api.codes import COMMITS_UNSYNCED, YES, look_up
 from hamgr.api.status import Finding
 from hamgr.cli.connection import Target
 from hamgr.doctor.next_pod import INCONCLUSIVE, rehearse_next_pod
@@ -36,8 +36,9 @@ def _rehearse(kube: Kube, name: str, known_texts: set[str]) -> Iterator[Finding]
     namespace, kind, short = parse_reference(name)
     workload = Workload.collect(kind, kube.get(kind.path(short, namespace)), kube.list(POD.collection(namespace)).items)
     found = list(rehearse_next_pod(kube, workload))
-    for finding in (each for each in found if look_up(each.code).answer != YES and each.text not in known_texts):
+    problems = (each for each in found if look_up(each.code).answer != YES or each.code == COMMITS_UNSYNCED)
+    for finding in (each for each in problems if each.text not in known_texts):
         yield replace(finding, text=f"{finding.text}. This was found with your rights; hamgrd does not see it")
-    if not found:
+    if all(each.code == COMMITS_UNSYNCED for each in found):
         text = f"with your rights, a dry run has admitted the next pod of {name}, and its Secrets exist"
         yield Finding("rehearsed-by-caller", text, resource=name)

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.adoption.workload import Patch
+from hamgr.api.codes import COMMITS_UNSYNCED
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
@@ -210,6 +211,7 @@ def protect(
             raise CommandError(text, Exit.TIMEOUT)
         verdict = _judge(store, name, own)
     lines = [f"{name} is protected. To undo: hamgr unprotect {name}", *explain_verdict(verdict)]
+    lines += (f"Warning: {each.text}." for each in diagnosis.findings if each.code == COMMITS_UNSYNCED)
     also = " and the strategy Recreate" if sets_strategy else ""
     lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true"{also} there too.')
     return _report(output, "\n".join(lines), workload=name, protected=True, verdict=verdict.to_value())

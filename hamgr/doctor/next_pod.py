@@ -6,22 +6,34 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import cache
 
 from hamgr.api.status import Finding, some_of
 from hamgr.kube.admission import find_policy, is_by_admission
 from hamgr.kube.errors import AlreadyExists, Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import POD, STATEFUL_SET, Kind, Obj, is_terminating, listed_in, name_of, namespace_of
+from hamgr.kube.objects import (
+    CONFIG_MAP,
+    POD,
+    STATEFUL_SET,
+    Kind,
+    Obj,
+    is_terminating,
+    listed_in,
+    name_of,
+    namespace_of,
+)
 from hamgr.kube.pods import is_ready
 from hamgr.kube.quota import fits_quota
 from hamgr.kube.references import missing_reference
 from hamgr.kube.volumes import claims_of_set
 from hamgr.kube.webhooks import POLICY
+from hamgr.protection.commit_sync.check import SYNC_UNSEEN, check_commit_sync
 from hamgr.protection.workloads import Workload
 
 NOT_REHEARSED, SECRETS_UNSEEN, UNSURE = "not-rehearsed", "secrets-unseen", "rehearsal-unsure"
 REFUSED = "admission-unsure"
-INCONCLUSIVE = frozenset({NOT_REHEARSED, SECRETS_UNSEEN, UNSURE, REFUSED})
+INCONCLUSIVE = frozenset({NOT_REHEARSED, SECRETS_UNSEEN, SYNC_UNSEEN, UNSURE, REFUSED})
 """Codes of checks that another user's rights may settle."""
 REFUSALS = (400, 403, 404, 422)  # by a webhook, a policy or RBAC, a missing namespace, validation
 _BY_RBAC = re.compile(r'cannot \w+ resource "')
@@ -40,15 +52,18 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
     """kube: from `Kube.rehearse`. Raises KubeError if the API server cannot be read."""
     if (pod := draft_next_pod(workload)) is None:
         return
-    name, unread = workload.id, list[str]()
+    name, unread = workload.id, dict[str, Forbidden]()
 
+    @cache
     def read(kind: Kind, wanted: str, namespace: str) -> Obj | None:
+        if refusal := unread.get(f"{kind.name} {wanted}"):
+            raise refusal
         try:
             return kube.get(kind.path(wanted, namespace))
         except NotFound:
             return None
-        except Forbidden:
-            unread.append(f"{kind.name} {wanted}")
+        except Forbidden as error:
+            unread[f"{kind.name} {wanted}"] = error
             raise
 
     if missing := missing_reference(pod, read):
@@ -73,8 +88,10 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
         elif not isinstance(error, AlreadyExists):  # admission comes before the check of the name
             yield _report_refusal(kube, workload, error)
     if unread:
-        text = f"{some_of(unread)}, which the next pod of {name} needs, is not checked: hamgrd may not read it"
+        text = f"{some_of(list(unread))}, which the next pod of {name} needs, is not checked: hamgrd may not read it"
         yield Finding(SECRETS_UNSEEN, text, resource=name)
+    pods = (*workload.list_server_pods(), pod)
+    yield from check_commit_sync(name, pods, lambda wanted: read(CONFIG_MAP, wanted, workload.namespace))
 
 
 def _report_refusal(kube: Kube, workload: Workload, error: KubeError) -> Finding:

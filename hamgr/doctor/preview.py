@@ -38,6 +38,7 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PV, PVC, SERVICE, VOLUME_ATTACHMENT, Kind, Obj, name_of
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
+from hamgr.protection.commit_sync.check import SYNC_UNSEEN
 from hamgr.store.config import StoreConfig
 
 OLDEST_KUBERNETES = (1, 30)
@@ -68,6 +69,7 @@ _CALLER_MAY_NOT = {
     "rights-missing": "send the fence's requests as dry runs",
     NOT_REHEARSED: "create its next pod in a dry run",
     SECRETS_UNSEEN: "read its Secrets and ConfigMaps",
+    SYNC_UNSEEN: "read its database's settings",
     "webhooks-unseen": "list admission webhooks",
 }
 """Findings about the sender's rights, which say nothing about those that hamgrd will have."""

@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 
+from hamgr.api.codes import COMMITS_UNSYNCED
 from hamgr.api.status import Finding, some_of
 from hamgr.doctor.next_pod import INCONCLUSIVE, REFUSALS, UNSURE, is_lack_of_rights, rehearse_next_pod, report_doubt
 from hamgr.doctor.subject import Subject
@@ -41,7 +42,14 @@ from hamgr.kubestore.store import name_secret
 from hamgr.protection.workloads import Workload
 from hamgr.store.config import StoreConfig
 
-CODES = INCONCLUSIVE | {"fence-refused", "rights-missing", "unstartable", "webhook-dies-with-node", "webhooks-unseen"}
+CODES = INCONCLUSIVE | {
+    "fence-refused",
+    "rights-missing",
+    "unstartable",
+    "webhook-dies-with-node",
+    "webhooks-unseen",
+    COMMITS_UNSYNCED,
+}
 _WEBHOOKS_S = 5.0
 _STORE_WAITS_S = 3  # for dead webhooks at each write, and still keeps a leader
 _RIGHT_S = 300.0  # the dry runs notice the loss of a right earlier

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -10,6 +11,7 @@ from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of
 from hamgr.kube.services import selects
 
+DATABASE_IMAGE = re.compile(r"mariadb|mysql|percona|postgres|postgis|timescale")
 _DATABASE_PORTS = (3306, 5432)
 _RUNTIME_ERRORS = ("CreateContainerError", "RunContainerError", "StartError")
 _PROBES = ("readinessProbe", "livenessProbe", "startupProbe")

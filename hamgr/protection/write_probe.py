@@ -6,11 +6,10 @@ import re
 import shlex
 
 from hamgr.kube.objects import Obj
-from hamgr.protection.servers import Server
+from hamgr.protection.servers import DATABASE_IMAGE, Server
 
 FILE = ".hamgr-probe"
 _TIMEOUT_S = 10
-_DATABASE = re.compile(r"mariadb|mysql|percona|postgres|postgis|timescale")
 _WRITES = re.compile(r"\b(insert|update|replace|dd|touch)\s", re.IGNORECASE)
 _SHELL = re.compile(r"(\S*/)?(ba|da)?sh\s")
 # containerd waits two minutes for a hung child that holds the probe's output, so dd writes to a pipe of its own.
@@ -35,7 +34,7 @@ def make_write_probe(server: Server) -> Obj | None:
 
     A command that the probe has now runs after the write.
     """
-    if not (server.paths and _DATABASE.search(server.spec.get("image", ""))):
+    if not (server.paths and DATABASE_IMAGE.search(server.spec.get("image", ""))):
         return None
     before, present = _read_command(server), server.spec.get("livenessProbe") or {}
     steps = [step for path in server.paths for step in (_WRITE.format(shlex.quote(f"{path}/{FILE}")), _JUDGE)]

@@ -1,0 +1,68 @@
+"""The variables and files that a container gets from its manifest and from ConfigMaps. Secrets are never read."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import TypeAlias
+
+from hamgr.kube.objects import Obj, listed_in
+
+ReadConfigMap: TypeAlias = Callable[[str], Mapping[str, str]]
+"""Returns the data of the ConfigMap with that name; empty if it is missing or unreadable."""
+
+LONGEST_VALUE = 1 << 17  # Linux starts no program with a longer argument or variable
+_TOKEN_MOUNTS = "/var/run/secrets/"
+
+
+def expand_references(text: str, variables: Mapping[str, str]) -> str:
+    """Replace $(NAME) as the kubelet does."""
+    expanded = re.sub(r"\$\$|\$\(([\w.-]+)\)", lambda ref: variables.get(ref[1], ref[0]) if ref[1] else "$", text)
+    return expanded[:LONGEST_VALUE]
+
+
+def read_variables(container: Obj, read: ReadConfigMap) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for source in listed_in(container, "envFrom"):
+        if name := (source.get("configMapRef") or {}).get("name"):
+            found |= {source.get("prefix", "") + key: value for key, value in read(name).items()}
+    for variable in listed_in(container, "env"):
+        name, source = variable["name"], variable.get("valueFrom") or {}
+        if not source:
+            found[name] = expand_references(variable.get("value") or "", found)
+        elif not (reference := source.get("configMapKeyRef")):
+            found.pop(name, None)
+        elif reference["key"] in (data := read(reference.get("name", ""))):
+            found[name] = data[reference["key"]]
+    return found
+
+
+def read_files(spec: Obj, container: Obj, variables: Mapping[str, str], read: ReadConfigMap) -> dict[str, str]:
+    """Return the text of each mounted key by its path. An inner mount hides the files of an outer one."""
+    volumes, found = {each["name"]: each for each in listed_in(spec, "volumes")}, dict[str, str]()
+    for mount in sorted(listed_in(container, "volumeMounts"), key=lambda each: len(each["mountPath"])):
+        if (target := join_path("/", mount["mountPath"])).startswith(_TOKEN_MOUNTS):
+            continue
+        part = join_path("/", mount.get("subPath") or expand_references(mount.get("subPathExpr", ""), variables))
+        found = {path: text for path, text in found.items() if not _is_within(path, target)}
+        for path, text in _list_files(volumes.get(mount["name"], {}), read):
+            if _is_within(path, part):
+                found[join_path(target, posixpath.relpath(path, part))] = text
+    return found
+
+
+def join_path(directory: str, path: str) -> str:
+    return posixpath.normpath(posixpath.join(directory, path))
+
+
+def _is_within(path: str, directory: str) -> bool:
+    return f"{path}/".startswith(f"{directory.rstrip('/')}/")
+
+
+def _list_files(volume: Obj, read: ReadConfigMap) -> Iterator[tuple[str, str]]:
+    for source in (volume, *listed_in(volume.get("projected") or {}, "sources")):
+        if name := (source.get("configMap") or {}).get("name"):
+            data = read(name)
+            items = listed_in(source["configMap"], "items") or [{"key": key, "path": key} for key in data]
+            yield from ((join_path("/", each["path"]), data[each["key"]]) for each in items if each["key"] in data)

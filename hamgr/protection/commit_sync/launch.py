@@ -1,0 +1,134 @@
+"""Finds the database server's arguments in a container's command, also inside a shell script. Nothing is executed."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import dropwhile, islice, pairwise
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+from hamgr.kube.objects import Obj
+from hamgr.protection.commit_sync.container import (
+    LONGEST_VALUE,
+    ReadConfigMap,
+    expand_references,
+    join_path,
+    read_files,
+    read_variables,
+)
+
+ARGUMENTS = "its arguments"
+_SERVER = re.compile(r"(mysqld|mariadbd)([-_]safe)?|postgres|postmaster|pg_ctl|run-(mysqld|postgresql)")
+_ENTRY_POINT = re.compile(r"(docker-)?entrypoint\.sh|run\.sh")
+_SHELL = re.compile(r"(ba|da|a)?sh|su|runuser")
+_NO_WRAPPERS = frozenset({"echo", "printf", "chown", "chmod", "mkdir", "install", "rm", "pgrep", "pkill", "pidof"})
+_QUOTED = r"""'([^']*)'|"((?:\\.|[^"\\])*)\""""
+_TOKEN = re.compile(rf"""#[^\n]*|(?P<end>[\n;&|()])|(?P<word>(?:{_QUOTED}|\\.|[^\s;&|()'"])+)""", re.DOTALL)
+_VARIABLE = re.compile(r"\$(\w+|[@*])|\$\{(\w+|[@*])(?::?[-=]([^}]*))?\}")
+_DEEPEST_SCRIPT, _MOST_COMMANDS = 3, 2000
+
+
+class Setting(NamedTuple):
+    """source: where the user has written it, such as a file's path."""
+
+    name: str
+    value: str
+    source: str
+
+    def __str__(self) -> str:
+        return f"{self.name}={self.value} in {self.source}"
+
+
+@dataclass(frozen=True, slots=True)
+class Launch:
+    """How a container starts its server.
+
+    program: empty if the command does not name the server. named_files: mounted files that a script uses, as with `cp`.
+    """
+
+    image: str
+    program: str
+    arguments: Sequence[str]
+    variables: Mapping[str, str]
+    files: Mapping[str, str]
+    named_files: Sequence[str]
+
+    def find_files(self, patterns: Iterable[str]) -> list[str]:
+        """Return the mounted files in the order of the patterns, and alphabetically within each."""
+        absolute = (join_path("/", each) for each in patterns)
+        return [path for each in absolute for path in sorted(self.files) if PurePosixPath(path).match(each)]
+
+
+def read_launch(spec: Obj, container: Obj, read: ReadConfigMap) -> Launch:
+    """Of several servers in a script, the last counts: the earlier ones initialize or upgrade the data."""
+    variables = read_variables(container, read)
+    files = read_files(spec, container, variables, read)
+    words = [expand_references(word, variables) for part in ("command", "args") for word in container.get(part) or ()]
+    commands = list(islice(_list_commands(words, variables, files), _MOST_COMMANDS))
+    starts = [
+        ("", list(dropwhile(lambda word: not word.startswith("-"), words))),
+        *filter(None, map(_find_start, commands)),
+    ]
+    program, arguments = starts[-1]
+    used = {path for each in commands if not _find_start(each) for path in re.findall(r"/[\w./*-]+", " ".join(each))}
+    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used))
+
+
+def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
+    """`postgres` is also a user's name, as in `gosu postgres psql` and `psql -U postgres`."""
+    for at, word in enumerate(words):
+        name, rest = posixpath.basename(word), words[at + 1 :]
+        if name in _NO_WRAPPERS:
+            break
+        is_value = "=" in word or (at > 0 and re.fullmatch("-[UudD]", words[at - 1]))
+        if is_value or not (_SERVER.fullmatch(name) or _ENTRY_POINT.fullmatch(name)):
+            continue
+        if name == "pg_ctl":
+            options = [value for flag, value in pairwise(rest) if flag == "-o"]
+            return ("postgres", [*rest, *" ".join(options).split()]) if {"start", "restart"} & {*rest} else None
+        if not rest or rest[0].startswith(("-", ">", "2>")):
+            return name if _SERVER.fullmatch(name) else "", rest
+    return None
+
+
+def _list_commands(
+    words: list[str], variables: dict[str, str], files: Mapping[str, str], depth: int = 0
+) -> Iterator[list[str]]:
+    """Yield the simple commands in order, and add the script's assignments to `variables`."""
+    script, parameters = _find_script(words, files)
+    if not script or depth >= _DEEPEST_SCRIPT:
+        yield words
+        return
+    command: list[str] = []
+    for token in _TOKEN.finditer(script.replace("\\\n", "") + "\n"):
+        if token["word"]:
+            plain = re.sub(_QUOTED, lambda quoted: quoted[1] or quoted[2] or "", token["word"], flags=re.DOTALL)
+            word = _expand_variables(plain, variables | dict.fromkeys("@*", " ".join(parameters)))
+            if command in ([], ["export"], ["env"]) and (assigned := re.fullmatch(r"(\w+)=(.*)", word, re.DOTALL)):
+                variables[assigned[1]] = assigned[2]
+            else:
+                command += word.split() if _VARIABLE.fullmatch(plain) else [word]
+        elif token["end"] and command:
+            yield from _list_commands(command, variables, files, depth + 1)
+            command = []
+
+
+def _expand_variables(word: str, variables: Mapping[str, str]) -> str:
+    return _VARIABLE.sub(lambda used: variables.get(used[1] or used[2]) or used[3] or "", word)[:LONGEST_VALUE]
+
+
+def _find_script(words: list[str], files: Mapping[str, str]) -> tuple[str, list[str]]:
+    """Return the script of `sh -c` or of a mounted file, and its positional parameters."""
+    has_shell = False
+    for at, word in enumerate(words):
+        if has_shell and re.fullmatch("-[a-z]*c[a-z]*", word):
+            rest = list(dropwhile(lambda each: each.startswith("-"), words[at + 1 :]))
+            return "".join(rest[:1]), rest[2:]
+        if word in files and (word.endswith(".sh") or files[word].startswith("#!")):
+            return files[word], words[at + 1 :]
+        has_shell |= bool(_SHELL.fullmatch(posixpath.basename(word)))
+        has_shell &= not word.endswith(".sh")  # a later -c belongs to that script
+    return "", []
