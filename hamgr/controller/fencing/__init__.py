@@ -1,1 +1,1 @@
-"""The leader's side of fencing: targets, levels, whether a fence may begin, and what its end means."""
+"""The leader's side of fencing: it describes targets, decides when a fence may begin, and records the results."""

@@ -1,4 +1,4 @@
-"""What a person is told about a node that has to be fenced. Pure: parts of the status document in, a sentence out."""
+"""Writes the status message about a node that has to be fenced. Pure."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus, some_of
 
 
 def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus]) -> str:
-    """What waits for a node that is not proved gone, why it is not, and what ends that. fences: newest first."""
+    """Name the resources that wait for the node's fence, and the remedy if it fails. fences: newest first."""
     name = node.name
     waiting = only_on(name, resources) or "what ran there"
     if _is_proved(name, fences):
@@ -27,17 +27,17 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
 
 
 def only_on(node: str, resources: Sequence[ResourceStatus]) -> str:
-    """What is on record on that node and no other, for people."""
+    """Name the resources that are recorded on this node and on no other."""
     return some_of([name for resource in resources for name in _running_on(resource, node)])
 
 
 def _is_proved(node: str, fences: Sequence[FenceStatus]) -> bool:
-    """Whether a fence that goes on has its proof, and only the disks are not free yet."""
+    """Return whether a running fence has its proof and only waits for the disks' release."""
     return any(fence.target == node and fence.outcome == "pending" and fence.proof for fence in fences)
 
 
 def _has_failed(node: str, fences: Sequence[FenceStatus]) -> bool:
-    """Whether a fence of the node that is under way has failed so far, or the last one that has ended did."""
+    """Return whether the node's running fence has had a failed attempt, or its last finished fence has failed."""
     if any(fence.target == node and fence.outcome == "pending" and fence.tried for fence in fences):
         return True
     ended = [fence.outcome for fence in fences if fence.target == node and fence.outcome in ("succeeded", "failed")]
@@ -45,7 +45,7 @@ def _has_failed(node: str, fences: Sequence[FenceStatus]) -> bool:
 
 
 def _running_on(resource: ResourceStatus, node: str) -> Iterator[str]:
-    """The primitives below a resource that were on this node alone; hamgr's own stand-in for fencing is none."""
+    """Yield the resource's primitives that ran only on this node, except fence devices."""
     if not resource.children and resource.nodes == (node,) and not resource.agent.startswith("stonith:"):
         yield resource.id
     for child in resource.children:

@@ -1,4 +1,4 @@
-"""What fences have stepped over after their proof: gone on with beside the control loop, told from memory."""
+"""Finishes, in a background thread, the cleanup steps that a fence skipped after its proof."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ log = structlog.get_logger(__name__)
 
 
 class FenceCleanup:
-    """Goes on with what the last fences of nodes that are away have left. Without Kubernetes there is nothing."""
+    """Cleans up after the last fence of each absent node. Does nothing without Kubernetes."""
 
     def __init__(
         self,
@@ -36,30 +36,30 @@ class FenceCleanup:
         self._clock = clock
         self._lock = threading.Lock()
         self._looked_at: dict[str, float] = {}
-        self._left: dict[str, str] = {}  # fence: what it has left; empty: nothing any more
+        self._left: dict[str, str] = {}  # by fence: why its cleanup is unfinished; empty once it is done
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="leftovers")
 
     def look(self, record: FenceRecord) -> None:
-        """Go on with what the fence of a node that is away has left, unless that was done a moment ago."""
+        """Start the fence's remaining cleanup, unless it is finished, is running or was tried a moment ago."""
         if self._kube is None or not may_be_left(record):
             return
         with self._lock:
             recent = self._clock() - self._looked_at.get(record.id, float("-inf")) < _LOOK_EVERY_S
             if recent or self._left.get(record.id) == "":
                 return
-            self._looked_at[record.id] = float("inf")  # until the answer is there
+            self._looked_at[record.id] = float("inf")  # until this attempt ends
         try:
             self._pool.submit(self._go_on, self._kube, record)
         except RuntimeError:
             log.info("leftovers_left_to_next_leader", fence=record.id, reason="stopping")
 
     def of(self, record: FenceRecord) -> str:
-        """What the fence has left, as far as is known; empty: nothing."""
+        """Return why the fence's cleanup was unfinished at the last attempt, or ""."""
         with self._lock:
             return self._left.get(record.id, "")
 
     def close(self) -> None:
-        """End it; the next leader goes on."""
+        """Cancel the queued cleanups. The next leader resumes them."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _go_on(self, kube: Kube, record: FenceRecord) -> None:
@@ -71,7 +71,7 @@ class FenceCleanup:
             left = error.message
         except NotOurs:
             log.info("leftovers_left_to_next_leader", fence=record.id, reason="not leading")
-        except Exception:  # tried again in a moment
+        except Exception:  # the next `look` tries again
             log.exception("leftovers_not_looked_at", fence=record.id)
         with self._lock:
             self._looked_at[record.id] = self._clock()

@@ -1,4 +1,4 @@
-"""Nodes and pods as the fencer takes them: with the disks, the pods that may run there, and what may stay parked."""
+"""Builds the target of a fence: its disks, the pods that may run there, and the parked pods that may stay."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 
 
 class FenceTargets:
-    """Describes what is to be fenced, as it is now. Used by the control thread alone."""
+    """Builds targets from the cluster's current state. Used by the control thread alone."""
 
     def __init__(self, parts: Parts) -> None:
         self._cluster = parts.cluster
@@ -34,7 +34,7 @@ class FenceTargets:
         self._parts = parts
 
     def node(self, node: str) -> Target:
-        """A node as a target: all of our disks, since what is recorded of it may be behind."""
+        """Return the node's target. It lists all of hamgr's disks, because the node's records may be outdated."""
         together = released_together(self._cluster.cib(), node)
         return replace(
             self._node(node),
@@ -44,7 +44,7 @@ class FenceTargets:
         )
 
     def pod(self, pod: PodTarget) -> Target:
-        """A pod as a target, with the disks of what lives and moves with it."""
+        """Return the pod's target, including the disks of the resources that move with the pod."""
         cib, agents, together = self._cluster.cib(), self._cluster.agents, self._cluster.companions(pod.resource)
         return replace(
             self._node(pod.node),
@@ -63,8 +63,11 @@ class FenceTargets:
         return node_target(node, claims(cib, agents), may_run, known, self._observations, planned_claims(cib, agents))
 
     def _parked_may_stay(self, node: str, only: tuple[str, ...] | None = None) -> tuple[str, ...] | None:
-        """The parked pods that may have what a fence of the node (of some resources there) releases: where the
-        transition that orders it starts something, or else the one that will follow. None: the scheduler has failed."""
+        """Return the parked pods that may take the disks which the fence releases, or None if the scheduler fails.
+
+        These are the pods that the fence's transition will start, or else the next transition. only: the resources to
+        fence, if not the whole node.
+        """
         run = self._transitions.run
         if run is not None and only is None and run.orders_fence_of(node):
             return run.may_stay
@@ -84,8 +87,10 @@ def node_target(
     observations: NodeObservations,
     planned: tuple[tuple[str, str], ...] = (),
 ) -> Target:
-    """A node as a target, by what is seen of it. disks: the claims that may be used there; may_run: the pods; known:
-    namespaces and resources of hamgr's instances; planned: of the claims those that no recorded start names.
+    """Return the node's target, with its observed boot ID and self-fencing times.
+
+    disks: the claims that may be in use there. may_run: patterns of the pods that may run there. known: the namespace
+    and resource of each of hamgr's instances. planned: the claims that no recorded start names.
     """
     promise = observations.promise(node)
     return Target(

@@ -1,4 +1,4 @@
-"""Telling when a fence device stops working, and when it works again."""
+"""Records an event when a fence device fails or recovers."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ class DeviceReports:
         """now: the time since the epoch. tested: is kept up to date with the devices' last tests."""
         self._fences, self._recorder, self._now = fences, recorder, now
         self._tested = {} if tested is None else tested
-        self._sick: dict[str, str] = {}  # devices that do not work, as was told
+        self._sick: dict[str, str] = {}  # the failing devices that have been reported
 
     def advance(self) -> None:
-        """Have the devices asked when it is time, and tell what has changed."""
+        """Start the device tests if they are due, and record each failure or recovery."""
         self._fences.look_at_devices()
         self._tested.update(self._fences.tested_devices)
         sick = self._fences.sick_devices()

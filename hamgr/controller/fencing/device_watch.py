@@ -1,4 +1,4 @@
-"""Whether the fence devices work: asked every few minutes, beside the control loop, before they are needed."""
+"""Tests the fence devices every few minutes in a background thread, so that a fault shows before a fence."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from hamgr.fencer.devices.health import DeviceHealth
 
 EVERY_S = 180.0
 Result = TypeVar("Result", DeviceHealth, str)
-"""Of a test. A monitor written for 0.4.0 returns only what is wrong, as text."""
+"""The result of a device's test. A monitor written for 0.4.0 returns only the error's text."""
 
 log = structlog.get_logger(__name__)
 
@@ -33,7 +33,7 @@ class DeviceWatch(Generic[Result]):
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="fence devices")
 
     def look(self) -> None:
-        """Begin to ask, unless that was done a while ago or is under way."""
+        """Start a test of all devices, unless one is running or the last one is recent."""
         with self._lock:
             if self._running or self._clock() - self._asked_at < EVERY_S:
                 return
@@ -46,7 +46,7 @@ class DeviceWatch(Generic[Result]):
             return dict(self._found)
 
     def note(self, name: str, health: Result) -> None:
-        """Take the result of a test. From any thread."""
+        """Store a device's test result, and log a change. Thread-safe."""
         with self._lock:
             before, self._found[name] = self._found.get(name), health
         if (text := _explain_trouble(health)) == _explain_trouble(before or ""):
@@ -57,7 +57,7 @@ class DeviceWatch(Generic[Result]):
             log.info("fence_device_works", device=name)
 
     def close(self) -> None:
-        """End the asking."""
+        """Cancel the queued tests."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _ask(self) -> None:

@@ -1,6 +1,6 @@
-"""The leader's fences: what is running, what has ended, what may not begin, and who has come back.
+"""Tracks the leader's running and finished fences, and the return of fenced nodes.
 
-Between the leader (which knows nodes and resources) and the fencer (which knows pods, volumes and devices).
+This connects the leader, which knows nodes and resources, to the fencer, which knows pods, volumes and devices.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ log = structlog.get_logger(__name__)
 
 
 class FencerPort(Protocol):
-    """What the controller needs of `hamgr.fencer.fencer.Fencer`."""
+    """The methods of `hamgr.fencer.fencer.Fencer` that the controller calls."""
 
     def fence(
         self,
@@ -67,7 +67,7 @@ class FencerPort(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """A fence that is over. `pods_of` are the resources whose pods were fenced; None when it was the whole node."""
+    """A finished fence. pods_of: the resources whose pods were fenced; None for a fence of the whole node."""
 
     target: str
     node: str
@@ -80,7 +80,7 @@ class Ended:
 
 
 class Guard(Protocol):
-    """Whether a fence may begin now; `hamgr.controller.fencing.guard.FenceGuard`."""
+    """Decides whether a fence may begin now. `hamgr.controller.fencing.guard.FenceGuard` implements this."""
 
     def refusal(self, node: str, past: Iterable[FenceRecord], changed_at: float) -> Reason | None: ...
 
@@ -103,12 +103,12 @@ class Fences:
         power_fence: Mapping[str, str] | None = None,
         starts: MachineStarts | None = None,
     ) -> None:
-        """Take over earlier leaders' records, and go on with the fences among them that have not ended.
+        """Take over earlier leaders' records. `configure` resumes their unfinished fences.
 
-        make_fencer: a fencer with these settings; another one is made when they change.
-        describe: the node as a target, with its claims, boot id and self-fencing bound.
-        boots: the boots that a node is seen in now, by its hamgrd and by its kubelet.
-        rejoin: finds out whether a fenced node is back. fence_cleanup: goes on with what a fence has left there.
+        make_fencer: creates a fencer, and is called again when the settings change.
+        describe: returns a node's target, with its claims, boot id and self-fencing bound.
+        boots: returns the boot IDs that a node's hamgrd and kubelet report now.
+        rejoin: finds out whether a fenced node is back. fence_cleanup: finishes the steps that a fence has skipped.
         power_fence: as in `ControllerSettings`.
         """
         self._power_fence = power_fence
@@ -129,14 +129,17 @@ class Fences:
         self._pending_resume = [record for record in self._records.values() if record.outcome is Outcome.PENDING]
 
     def configure(self, fencing: Fencing, nodes: Mapping[str, Mapping[str, str]], namespace: str = "default") -> None:
-        """Take over the cluster file's levels and devices. nodes: name to node attributes; namespace: of Secrets."""
+        """Apply the cluster file's levels and devices, and resume the unfinished fences of earlier leaders.
+
+        nodes: each node's attributes, by name. namespace: where the devices' Secrets are.
+        """
         config, self._unusable = fencing_config(fencing, nodes, namespace, self._power_fence)
         self._nodes = tuple(nodes)
         if config != self._config or not self._fencers:
             self._config = config
             if not self.running:  # each change of the node set makes a fencer; its idle threads end with it
                 del self._fencers[:-1]
-            self._fencers.append(self._make_fencer(config))  # earlier ones end what they have begun
+            self._fencers.append(self._make_fencer(config))  # earlier fencers finish their running fences
             self._watch_devices()
         self._unusable += open_secrets(fencing)
         for trouble in self._unusable:
@@ -148,9 +151,9 @@ class Fences:
         self._pending_resume = []
 
     def _as_seen_now(self, record: FenceRecord) -> FenceRecord:
-        """An earlier leader's fence, with the boots that its node is seen in now when a device will switch it off."""
+        """Add the node's current boot IDs to an earlier leader's fence, if a device will switch the node off."""
         devices = [self._config.devices[name] for name in record.level.devices if name in self._config.devices]
-        if all(device.agent == CLOUD for device in devices):  # it switches nothing off: its word may be about before
+        if all(device.agent == CLOUD for device in devices):  # this agent only reports a state, perhaps an old one
             return record
         return before_switching_off(record, self._boots(record.target.node))
 
@@ -171,7 +174,7 @@ class Fences:
         return found
 
     def look_at_devices(self) -> None:
-        """Have the devices monitored, every few minutes."""
+        """Start the periodic test of the devices, if it is due."""
         if self._device_watch is not None:
             self._device_watch.look()
 
@@ -180,11 +183,11 @@ class Fences:
             self.starts.advance(self.records, self._fencer.start_machine)
 
     def device_troubles(self) -> tuple[str, ...]:
-        """What is wrong with devices, as sentences."""
+        """Return a sentence for each unusable or failing device."""
         return (*self._unusable, *self.sick_devices().values())
 
     def sick_devices(self) -> dict[str, str]:
-        """The devices that did not work when they were last asked: what is wrong with each, for which nodes it is."""
+        """Return, for each device that failed its last test, a sentence with the error and the affected nodes."""
         troubles = {name: health.explain_trouble() for name, health in self.tested_devices.items()}
         return {name: self._sick(name, text) for name, text in troubles.items() if text}
 
@@ -203,7 +206,7 @@ class Fences:
         return self._config
 
     def device_test(self, name: str, nodes: Iterable[str]) -> dict[str, Any]:
-        """Whether a device works and what it says of nodes. Asks the device: not for the control thread."""
+        """Test a device and read the nodes' states from it. This blocks, so the control thread must not call it."""
         fencer, config, watch = self._fencer, self._config.devices[name], self._device_watch
         health = DeviceHealth(config, fencer.monitor_device(name), fencer.device_states(name, nodes))
         if watch is not None:
@@ -215,7 +218,7 @@ class Fences:
         return self._fencers[-1]
 
     def close(self) -> None:
-        """Let go of everything; the next leader goes on."""
+        """Stop the fencers and the device tests. The next leader resumes the running fences."""
         for fencer in self._fencers:
             fencer.close()
         if self._device_watch is not None:
@@ -223,41 +226,41 @@ class Fences:
 
     @property
     def records(self) -> tuple[FenceRecord, ...]:
-        """Everything that is remembered, newest first."""
+        """All retained fence records, newest first."""
         return tuple(reversed(self._records.values()))
 
     @property
     def running(self) -> tuple[FenceRecord, ...]:
-        """What has not ended."""
+        """The unfinished fences, newest first."""
         return tuple(record for record in self.records if record.outcome is Outcome.PENDING)
 
     def running_of(self, node: str) -> tuple[FenceRecord, ...]:
-        """The fences of a node as a whole that have not ended."""
+        """Return the unfinished fences of the whole node."""
         return tuple(r for r in self.running if r.target.node == node and r.target.pods is None)
 
     def refusal(self, node: str) -> Reason | None:
-        """Why a node may not be fenced now; None when it may."""
+        """Return why the node may not be fenced now, or None."""
         return self._guard.refusal(node, self.records, self.changed_at(node))
 
     def doubt(self) -> Reason | None:
-        """Why our own view is not to be trusted now, which holds up operators' fences as well; None: it is."""
+        """Return why the leader's view is too stale for any fence, even an operator's, or None."""
         return self._guard.doubt()
 
     def note_change(self, at: float, node: str = "") -> None:
-        """Something has changed (wall time) by which a fence that failed may succeed now: of a node, or of all."""
+        """Record a change after which a failed fence may succeed. at: wall time. node: empty for all nodes."""
         self._changed[node] = at
 
     def changed_at(self, node: str) -> float:
-        """When something last changed that a fence of the node depends on; wall time."""
+        """Return the wall time of the last `note_change` that applies to the node."""
         return max(self._changed.get("", 0.0), self._changed.get(node, 0.0))
 
     def fence_node(
         self, node: str, why: Reason, by: str, levels: tuple[LevelConfig, ...] = (), delay_s: float = 0.0
     ) -> FenceRecord:
-        """Begin to fence a node, unless that is under way: then that fence is the answer.
+        """Begin to fence a node, or return its running fence.
 
-        levels: named by somebody, who does not want the others: a fence by those only is begun beside any other.
-        delay_s: how long its first level is held back, on top of what is configured for that.
+        levels: use only these. A running fence with other levels then continues beside the new one. delay_s: added to
+        the configured delay of the first level.
         """
         for record in self.running_of(node):
             if levels in ((), record.levels):
@@ -278,10 +281,10 @@ class Fences:
         return record
 
     def confirm(self, node: str, why: Reason, confirmation: Confirmation) -> FenceRecord:
-        """Take an operator's word that a node is off, at once, and in place of any fence of it that is under way.
+        """Accept an operator's confirmation that a node is off, and supersede the node's running fences.
 
-        As in Pacemaker the word completes what is pending. An older fence that went on could switch the node off, or
-        take its volumes, after the operator has brought it back.
+        As in Pacemaker, the confirmation completes them at once. An older fence that continued could switch the node
+        off, or take its volumes, after the operator has brought the node back.
         """
         levels = tuple(replace(level, delay=Delay()) for level in self._config.levels_named(node, manual.LEVEL.name))
         earlier = [record for record in self.running if record.target.node == node]
@@ -294,28 +297,31 @@ class Fences:
         return record
 
     def plan(self, target: Target, levels: tuple[LevelConfig, ...] = ()) -> Plan:
-        """What a fence would do, without doing it. Asks Kubernetes: not for the control thread. Raises KubeError."""
+        """Return the steps that a fence would take. Raises KubeError.
+
+        This waits for the API server, so the control thread must not call it.
+        """
         return self._fencer.plan(target, levels or self._usual(target))
 
     def forgive(self, record: FenceRecord) -> None:
-        """Take an operator's word that the fenced node may take part again."""
+        """Let the fenced node rejoin, on an operator's order."""
         self._rejoin.forgive(record)
 
     def _usual(self, target: Target) -> tuple[LevelConfig, ...]:
-        """The node's levels; for a pod on a node that is alive, an orderly stop is tried before them."""
+        """Return the node's levels. For a pod on a live node, a graceful stop comes first."""
         usual = self._config.levels_for(target.node)
         if target.pods is not None:
             usual = tuple(each for each in usual if not each.last_resort) or usual
         return (LevelConfig(stop.LEVEL.name), *usual) if target.alive and target.pods is not None else usual
 
     def levels(self, node: str, name: str) -> tuple[LevelConfig, ...]:
-        """The levels of one name for a node. Raises ValueError for an unknown name."""
+        """Return the node's levels with this name. Raises ValueError for an unknown name."""
         if name not in LEVELS:
             raise ValueError(f"there is no fencing level {name!r}")
         return self._config.levels_named(node, name)
 
     def note(self, record: FenceRecord) -> Ended | None:
-        """Take a record as the fencer has it now; says so when that fence has just ended."""
+        """Store the fencer's latest record. Return the result if the fence has just ended, else None."""
         before = self._records.get(record.id)
         self._records[record.id] = record
         self._forget_oldest()
@@ -329,31 +335,31 @@ class Fences:
         return Ended(name_target(record), node, () if record.target.protected else instances, record.outcome)
 
     def cleared(self, node: str) -> bool:
-        """Whether a fenced node was seen to be back, rid of what it was fenced for."""
+        """Return whether the node has passed the checks for rejoining since its last fence, or was never fenced."""
         last = self.last_of(node)
         return last is None or self._rejoin.cleared(last)
 
     def why_away(self, node: str) -> str:
-        """Why a fenced node that shows life does not count as back, and what to do; empty: not known."""
+        """Return why a fenced node that responds may not rejoin yet, with the remedy; empty if unknown."""
         last = self.last_of(node)
         return "" if last is None else self._rejoin.why(last)
 
     def look_for_returns(self, nodes: Iterable[str]) -> None:
-        """Have somebody look whether these fenced nodes are back."""
+        """Start a background check of whether these fenced nodes may rejoin."""
         for node in nodes:
             last = self.last_of(node)
             if last is not None:
                 self._rejoin.look(last)
 
     def go_on_with_leftovers(self, nodes: Iterable[str]) -> None:
-        """Have somebody do what the fences of these nodes, which are away, have stepped over."""
+        """Start the cleanup steps that the last fences of these absent nodes have skipped."""
         for node in nodes:
             last = self.last_of(node)
             if last is not None and not self._rejoin.cleared(last):
                 self._fence_cleanup.look(last)
 
     def leftover(self, node: str) -> str:
-        """What the last fence of a node has left and nobody could do yet; empty: nothing."""
+        """Return why the cleanup after the node's last fence is unfinished, or ""."""
         last = self.last_of(node)
         return "" if last is None else self._fence_cleanup.of(last)
 
@@ -365,16 +371,16 @@ class Fences:
         return None
 
     def _forget_oldest(self) -> None:
-        """The fencer deletes the same ones from etcd."""
+        """Drop the oldest finished records. The fencer deletes the same ones from the store."""
         ended = [record for record in self._records.values() if record.outcome is not Outcome.PENDING]
         for old in surplus(ended):
             del self._records[old]
 
 
 def _superseded(records: Iterable[FenceRecord]) -> dict[str, str]:
-    """The fences under way that a later word about their node has superseded: each with the word's fence.
+    """Map each running fence to the later operator's confirmation that supersedes it, by their IDs.
 
-    records: oldest first. A leader that took the word may have died before those fences had ended.
+    records: oldest first. The leader that accepted the confirmation may have died before it had ended those fences.
     """
     found: dict[str, str] = {}
     under_way: list[FenceRecord] = []

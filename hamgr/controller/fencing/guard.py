@@ -1,4 +1,4 @@
-"""The fence guard's view: how old our own is, who looks bad, what was fenced lately."""
+"""Collects the fence guard's input: the age of the leader's view, the lost nodes and the recent fences."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class FenceGuard:
     """Says whether a fence may begin now. Used by the control thread alone."""
 
     def __init__(self, parts: Parts, store: Store, cache: Cache | None, doomed: Callable[[str], str]) -> None:
-        """doomed: why the fence of a node has to wait for the sake of a disk there; empty: it need not."""
+        """doomed(node): returns why a fence of the node would destroy a disk there, or ""."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._observations = parts.observations
@@ -31,12 +31,14 @@ class FenceGuard:
         self._doomed = doomed
 
     def doubt(self) -> Reason | None:
-        """Why even an operator's fence should not begin now; None: it may."""
+        """Return why the leader's view is too stale for any fence, even an operator's, or None."""
         return doubt(*self._staleness_s())
 
     def refusal(self, node: str, past: Iterable[FenceRecord], changed_at: float) -> Reason | None:
-        """Why a fence of the node may not begin now; None: it may. changed_at: when something last changed by which a
-        fence that failed may succeed, in seconds since the epoch."""
+        """Return why a fence of the node may not begin now, or None.
+
+        changed_at: the time of the last change after which a failed fence may succeed, in seconds since the epoch.
+        """
         if doomed := self._doomed(node):
             return reason("disk-doomed", why=doomed)
         now, nodes = self._now(), self._cluster.nodes
@@ -90,16 +92,16 @@ class FenceGuard:
         )
 
     def _staleness_s(self) -> tuple[float, float]:
-        """How old our views of etcd and of the Kubernetes API are; without Kubernetes the latter is never old."""
+        """Return the age of the leader's views of the store and of Kubernetes. The second is 0 without Kubernetes."""
         return self._store.staleness_s(), 0.0 if self._cache is None else self._cache.staleness_s()
 
 
 _SLEW_S = 5.0
-"""How far clocks are put right while nobody notices. Without it a fence that has failed just now would not count."""
+"""The tolerance for small clock corrections. Without it, a fence that has just failed might not count."""
 
 
 def _is_to_come(record: FenceRecord, now: float) -> bool:
-    """One from the future tells of a clock that was set back; it must not hold fences up until then."""
+    """Return whether the record is dated in the future. A clock was set back then, which must not delay fences."""
     return max(record.started_at, record.ended_at) > now + _SLEW_S
 
 

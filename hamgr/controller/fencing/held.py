@@ -23,17 +23,17 @@ class HeldFences:
         return self._held
 
     def clear(self) -> None:
-        """The transition that was to fence them is over."""
+        """Forget the held fences, because the transition that wanted them has ended."""
         self._held.clear()
 
     def holds(self, node: str) -> bool:
-        """Whether the fence of a node may not begin yet. Each reason is told once. One that is under way has begun."""
+        """Return whether the node's fence must wait, and record each new reason. A running fence is never held."""
         if self._fences.running_of(node):
             return False
         why, told = self._fences.refusal(node), self._held.pop(node, None)
         if why is None:
             return False
-        if told is None or told.code != why.code:  # the same with fewer seconds left is no news
+        if told is None or told.code != why.code:  # a countdown in the text is not a new reason
             text = f"fencing of {node} has to wait: {why}"
             self._recorder.emit("fencing_held", text, level="warning", node=node)
         self._held[node] = why

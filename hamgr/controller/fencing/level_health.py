@@ -1,4 +1,4 @@
-"""Collects what the leader knows about fence devices and watchdogs, for the verdict."""
+"""Collects the state of fence devices and watchdogs for the failover verdict."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the leader sees of the nodes' machines, for the power fence. Any thread may ask."""
+"""Gives the power fence the leader's view of the nodes' machines. Thread-safe."""
 
 from __future__ import annotations
 

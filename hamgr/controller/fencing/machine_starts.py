@@ -1,4 +1,4 @@
-"""Has the machines that the power fence has stopped started again, beside the control loop."""
+"""Restarts the machines that the power fence has stopped, in background threads."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class _FencedAgain(Exception):
 
 @dataclass
 class _Attempts:
-    """Those for the newest fence of one machine."""
+    """The attempts to start one machine after its newest fence."""
 
     first_at: float
     due_at: float = -inf
@@ -44,10 +44,10 @@ class MachineStarts:
         self._clock = clock
         self._attempts: dict[str, _Attempts] = {}  # by fence
         self._fencing: set[str] = set()
-        self._asked_at: dict[str, float] = {}  # by machine: when an agent was last at work on its start
+        self._asked_at: dict[str, float] = {}  # by machine: when a fence agent last tried to start it
 
     def advance(self, records: Sequence[FenceRecord], start: Start) -> None:
-        """A machine stays off while a fence of its node runs, which may take that as its proof."""
+        """Start the machines that are due. One stays off during a fence of its node, whose proof may rely on that."""
         running = (each.target for each in records if each.outcome is Outcome.PENDING)
         self._fencing = {target.node for target in running if target.pods is None}
         groups, now = _group_owing(records), self._clock()
@@ -71,13 +71,13 @@ class MachineStarts:
         target = records[0].target
 
         def allowed() -> None:
-            self._asked_at[target.machine] = self._clock()  # first, so that a new fence sees it or is seen
+            self._asked_at[target.machine] = self._clock()  # before the check, so that a concurrent fence sees it
             if target.node in self._fencing:
                 raise _FencedAgain("the node is being fenced again")
 
         try:
             waiting = start(records, self._clock() - attempts.first_at, allowed)
-        except Exception as error:  # noqa: BLE001  (whatever has failed is reported, and tried again)
+        except Exception as error:  # noqa: BLE001  (every error is reported, and the start is tried again)
             waiting = reason("start-failed", machine=target.machine, error=str(error))
         if waiting != attempts.waiting:
             log.info("machine_start", machine=target.machine, waits_for=str(waiting or "nothing"))

@@ -1,4 +1,4 @@
-"""Fences that somebody has ordered: of a node, of one pod, and an operator's word that a node is off."""
+"""Handles requests to fence a node or a pod, and an operator's confirmation that a node is off."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from hamgr.fencer.topology import LevelConfig
 
 
 class FenceOrders:
-    """Begins fences by order. What runs there is given up: it would work against the fence."""
+    """Begins requested fences, and abandons the target's running operations, which would work against the fence."""
 
     def __init__(
         self,
@@ -26,7 +26,7 @@ class FenceOrders:
         in_flight: InFlight,
         prefer_standby: Callable[[str, str], None],
     ) -> None:
-        """prefer_standby(resource, node): has what is lost there taken over by its standby, if one waits."""
+        """prefer_standby(resource, node): lets the resource's standby, if any, take over from that node."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -36,14 +36,14 @@ class FenceOrders:
         self._prefer_standby = prefer_standby
 
     def fence_node(self, node: str, why: Reason, by: str, levels: tuple[LevelConfig, ...] = ()) -> FenceRecord:
-        """Fence a node because somebody asked for it."""
+        """Fence a node on request."""
         self._in_flight.give_up(node)
         self._in_flight.end_parking()
         self._transitions.reschedule(f"{by} requested fencing of node {node}")
         return self._fences.fence_node(node, why, by, levels)
 
     def fence_pod(self, pod: PodTarget, why: Reason, by: str, levels: tuple[LevelConfig, ...] = ()) -> FenceRecord:
-        """Fence one pod with its volumes. Its standby takes over; without one it starts again wherever it is best."""
+        """Fence one pod with its volumes. Its standby takes over; without one, the scheduler chooses a node."""
         self._prefer_standby(pod.resource, pod.node)
         self._in_flight.give_up(pod.node, self._cluster.companions(pod.resource))
         self._in_flight.end_parking()
@@ -51,7 +51,10 @@ class FenceOrders:
         return self._fences.fence_pod(self._targets.pod(pod), why, by, levels)
 
     def confirm(self, node: str, why: Reason, word: Confirmation) -> FenceRecord:
-        """Take an operator's word that a node is off. Of one that is down nothing runs, and its fence is waited for."""
+        """Accept an operator's confirmation that a node is off.
+
+        A node that is already down has no operations to abandon, and the current transition waits for its fence.
+        """
         if self._cluster_state.membership(node) in UP:
             self._in_flight.give_up(node)
             self._transitions.reschedule(f"{word.user} confirms that node {node} is off")

@@ -1,8 +1,8 @@
-"""How long a fence holds back because its target carries the more important resources: priority-fencing-delay.
+"""Computes priority-fencing-delay, which delays the fence of the node with the most important resources.
 
-As Pacemaker's scheduler decides it (node_priority_fencing_delay in pe_actions.c, and "Cluster Options" of Pacemaker
-Explained): only for a node that is lost, only while no more than half of the nodes are online, and only for one of the
-highest priority, unless all have the same.
+The rule is Pacemaker's (node_priority_fencing_delay in pe_actions.c, and "Cluster Options" of Pacemaker Explained). The
+delay applies only to a lost node with the highest priority, while at most half of the nodes are online. It does not
+apply if all nodes have the same priority.
 """
 
 from __future__ import annotations

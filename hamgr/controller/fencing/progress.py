@@ -1,4 +1,4 @@
-"""Fences as they go on and end: what that means for the records and for the transition that waits for them."""
+"""Applies the progress of fences to the cluster's state, and to the transition that waits for them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ log = structlog.get_logger(__name__)
 
 
 class FenceProgress:
-    """Takes what the fencer says. Used by the control thread alone."""
+    """Processes the fencer's updates. Used by the control thread alone."""
 
     def __init__(
         self,
@@ -33,7 +33,7 @@ class FenceProgress:
         note_down: Callable[[str], None],
         note_spared: Callable[[str], None],
     ) -> None:
-        """note_down: hears of each node that was fenced. note_spared: of each resource whose pod's fence has failed."""
+        """note_down: called with each fenced node. note_spared: called with each resource whose pod's fence failed."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -45,14 +45,14 @@ class FenceProgress:
         self._note_spared = note_spared
 
     def take(self, record: FenceRecord) -> None:
-        """Take a fence's progress; a node that was fenced is down with nothing on it."""
+        """Process an updated fence record. A fenced node is recorded as down, with no resources."""
         ended = self._fences.note(record)
         if ended is None:
             self._let_go_on(record)
             return
         self._tell_end(record)
         if ended.outcome is Outcome.SUPERSEDED:
-            return  # who waits for it waits for the fence that has taken its place
+            return  # the transition now waits for the fence that has superseded this one
         run = self._transitions.run
         waiting = () if run is None or ended.pods_of is not None else run.fences_of(ended.node)
         if self._has_spared_live_node(record):
@@ -70,7 +70,7 @@ class FenceProgress:
             self._transitions.reschedule(f"fencing of {ended.target} has {how}")
 
     def _has_spared_live_node(self, record: FenceRecord) -> bool:
-        """Whether the fence has skipped all that the node runs, and the node is up. It then stays a member."""
+        """Return whether the node is up and the fence has skipped all its workloads. The node then stays a member."""
         has_taken_nothing = record.fenced_whole_node and record.is_harmless and self._serves_on(record)
         return has_taken_nothing and not list_unstopped(self._cluster_state.state(record.target.node))
 
@@ -84,20 +84,22 @@ class FenceProgress:
         self._recorder.emit_fence(record, (*self._gone_early(record), *there))
 
     def _gone_early(self, record: FenceRecord) -> Iterator[str]:
-        """What the fence has taken from the node before its end, under whichever leader."""
+        """Yield the resources that the fence released before it ended, under this leader or an earlier one."""
         if record.released:
             for entry in self._cluster_state.state(record.target.node).resources:
                 if any(op.operation == "stop" and op.last_rc_change >= int(record.started_at) for op in entry.ops):
                     yield entry.id
 
     def join(self, node: str) -> None:
-        """Another transition waits for the fence of a node now, which may be under way and have released something."""
+        """Let a new transition start the resources that the node's running fences have already released."""
         for record in self._fences.running_of(node):
             self._let_go_on(record)
 
     def _let_go_on(self, record: FenceRecord) -> None:
-        """What is proved gone from a node that is still being fenced may start elsewhere. That it is gone is on record
-        before it does: neither a later failure of the fence nor the next leader undoes it."""
+        """Let the resources that a running fence has proved gone start elsewhere.
+
+        Their stops are recorded first, so that neither a later failure of the fence nor the next leader undoes them.
+        """
         run = self._transitions.run
         if run is None or not record.released or record.outcome is not Outcome.PENDING:
             return
@@ -110,11 +112,10 @@ class FenceProgress:
             run.graph.meet(first, [then])
 
     def settle(self) -> None:
-        """Put on record what fences mean that the last leader ended, and died before it could; and keep to an
-        operator's word, given to an earlier leader, that a fenced node may take part again.
+        """Record the results of fences that the last leader finished but did not record before it died.
 
-        A fence from before a node came on record means nothing for it: it may have been forgotten since and added
-        again, and run things by now.
+        This also restores an operator's permission for a fenced node to rejoin. A fence that is older than the node's
+        record is ignored: the node may have been removed and added again, and may run resources by now.
         """
         for node in self._cluster.nodes:
             last, settled = self._fences.last_of(node), self._cluster_state.settled_fence(node)

@@ -1,4 +1,4 @@
-"""What fences mean for the records: nothing runs any more where a fence has succeeded."""
+"""Records resources as stopped after a successful fence."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from hamgr.controller.parts import Parts
 
 
 class FenceResults:
-    """Puts on record what fences have done. Used by the control thread alone."""
+    """Writes the effects of fences to the cluster's state. Used by the control thread alone."""
 
     def __init__(self, parts: Parts, fences: Fences) -> None:
         self._cluster = parts.cluster
@@ -25,21 +25,21 @@ class FenceResults:
         self._now = parts.now
 
     def fenced(self, node: str) -> None:
-        """A node was fenced as a whole: it is down with nothing on it."""
+        """Record that the whole node is fenced and runs no resources."""
         self._cluster_state.update(node, history.member_fenced)
         self._cluster_state.set_membership(node, MembershipState.FENCED)
         last = self._fences.last_of(node)
         self._cluster_state.settle_fence(node, "" if last is None else last.id)
 
     def stopped(self, node: str, resources: Iterable[str], *, detached: bool) -> None:
-        """Resources were stopped by the fence of a pod. detached: their disks were taken from the node, too."""
+        """Record that a pod's fence has stopped these resources. detached: the fence has also detached their disks."""
         for resource in resources:
             self._cluster_state.update(node, partial(self._after_stop, resource=resource, detached=detached))
 
     def record_released(self, node: str, resources: Iterable[Primitive]) -> None:
         """Record a stop for resources whose disks are proved gone from a node, unless they are known to be down.
 
-        This includes those with no history there: a new leader drops that of an interrupted operation.
+        This includes resources with no history there, because a new leader drops an interrupted operation's history.
         """
         entries = {entry.id: entry for entry in self._cluster_state.state(node).resources}
         for resource in resources:
@@ -48,10 +48,10 @@ class FenceResults:
                 self._cluster_state.update(node, partial(self._record_stop, resource=entry or resource))
 
     def _after_stop(self, state: NodeState, resource: str, detached: bool) -> NodeState:
-        """A node's state after one of a fenced pod's companions was stopped by the fence.
+        """Return the node's state after a pod's fence has stopped one of the pod's companion resources.
 
-        A disk that the fence left attached (an orderly stop proves the pod gone, no more) is still on record, for the
-        scheduler to detach it before it is attached elsewhere.
+        A graceful stop proves only that the pod is gone. A disk that is still attached stays on record, so that the
+        scheduler detaches it before attaching it elsewhere.
         """
         entry = next((entry for entry in state.resources if entry.id == resource), None)
         if entry is None or holdings_of(entry.started or Started(entry.agent)).outlives_disks:
