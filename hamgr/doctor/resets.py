@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from hamgr.api.requests import CheckResult
 from hamgr.api.resets import REPORTS, read_reports
@@ -16,8 +16,12 @@ _NAME, _CODE = "reset of connections", "connections-not-reset"
 _REMEDY = "Clients there need timeouts of their own (docs/clients.md)"
 
 
-def check_resetters(kube: Kube, namespace: str, nodes: Sequence[Obj]) -> list[CheckResult]:
-    """Return one result for the nodes where it works, and one for the others. Raises KubeError."""
+def check_resetters(kube: Kube, namespace: str, nodes: Sequence[Obj], down: Collection[str] = ()) -> list[CheckResult]:
+    """Return one result for the nodes where it works, and one for the others. Raises KubeError.
+
+    down: the lost nodes. They are left out, although Kubernetes calls their resetters ready for most of a minute.
+    """
+    nodes = [node for node in nodes if name_of(node) not in down]
     try:
         reports = read_reports(kube.get(CONFIG_MAP.path(REPORTS, namespace)))
     except (Forbidden, NotFound) as error:

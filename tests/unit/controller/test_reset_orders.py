@@ -225,6 +225,12 @@ def test_the_doctor_says_on_which_nodes_the_reset_works_and_why_not_on_the_other
     assert "from n3 may hang after a failover: no resetter is ready" in fails.findings[1].text
 
 
+def test_the_doctor_does_not_say_that_the_reset_works_on_a_lost_node():
+    world = World()
+    (works,) = check_resetters(world.api, "hamgr-system", world.kube.list(NODE), down=["n2"])
+    assert works.name == "reset of connections on n1, n3"
+
+
 @pytest.mark.parametrize("text", ["", "[]", "{}", '{"pod":"a","addresses":["x"],"ports":[1],"tallies":{"a":1}}'])
 def test_a_malformed_message_orders_nothing_and_counts_as_a_problem(text):
     assert read_orders({"data": {"a": text}}) == {}
