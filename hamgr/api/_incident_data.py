@@ -28,6 +28,17 @@ _DOUBTS = {
 
 def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """Return a sentence about acknowledged writes, and whether it excludes a loss."""
+    text, is_certain = _describe_proofs(story, outages, readings)
+    events = (noted.event for noted in (*story.of(WORKLOAD_UP), *story.of(WORKLOAD_DOWN)))
+    if unsynced := {each.resource: str(each.data["unsynced"]) for each in events if each.data.get("unsynced")}:
+        warning = (
+            f"Rows may be lost, unless the server kept running or stopped cleanly. {'. '.join(unsynced.values())}."
+        )
+        return warning if is_certain else f"{text} {warning}", False
+    return text, is_certain
+
+
+def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     if doubt := _doubt_workloads(story, outages):
         return doubt, False
     diskless = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}

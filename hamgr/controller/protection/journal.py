@@ -8,6 +8,7 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
+from hamgr.api.codes import COMMITS_UNSYNCED
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
@@ -121,6 +122,9 @@ class Journal:
 
     def _emit(self, code: str, text: str, failover: Failover, **data: Any) -> None:
         data |= {"observed": True} if failover.is_observed else {}
+        found = self._parts.rehearsed.get(failover.workload, ()) if code != WORKLOAD_STEP else ()
+        if unsynced := next((each.text for each in found if each.code == COMMITS_UNSYNCED), ""):
+            data["unsynced"] = unsynced
         self._parts.recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
 
     def _publish(self, workload: Workload, note: Note) -> None:

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from fixtures.checked_world import CheckedWorld
+from fixtures.sick_world import SickWorld
 from hamgr_agents.durability import risks
 
 from hamgr.cli import own_checks
@@ -222,3 +223,17 @@ def test_a_config_map_that_hamgrd_may_not_read_is_named_and_read_by_the_caller(w
     monkeypatch.setattr(own_checks, "Kube", lambda _config: world.kube)
     found = own_checks.rehearse_as_caller(SimpleNamespace(kubernetes=None), status.notices)
     assert [each.code for each in found] == ["commits-unsynced", "rehearsed-by-caller"]
+
+
+def test_the_incident_says_that_rows_may_be_lost_even_if_the_setting_is_corrected_meanwhile():
+    world, name = SickWorld(), "default/deployment/db"
+    world.parts.rehearsed[name] = tuple(check_commit_sync(name, [make_pod("mariadb", args=[LAZY])], {}.get))
+    world.crash("n3")
+    world.pass_time(1)
+    world.parts.rehearsed.clear()
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(1)
+    (incident,) = world.list_incidents()
+    assert (incident.data_certain, incident.data[:16], FLUSH in incident.data) == (False, "Rows may be lost", True)
+    assert "No acknowledged write" not in incident.data
