@@ -69,7 +69,7 @@ def read_launch(spec: Obj, container: Obj, read: ReadConfigMap) -> Launch:
     words = [expand_references(word, variables) for part in ("command", "args") for word in container.get(part) or ()]
     commands = list(islice(_list_commands(words, variables, files), _MOST_COMMANDS))
     starts = [
-        ("", list(dropwhile(lambda word: not word.startswith("-"), words))),
+        ("", list(dropwhile(lambda word: not word.startswith("-"), commands[-1] if commands else ()))),
         *filter(None, map(_find_start, commands)),
     ]
     program, arguments = starts[-1]

@@ -60,6 +60,7 @@ def shell(script, *parameters):
         {"args": [f"--{FLUSH}=$(B)"], "env": {"A": "2", "B": "$(A)"}},
         shell(f"# it's tuned\nexec docker-entrypoint.sh mysqld \\\n  '{LAZY}' 2>&1 | tee log"),
         shell(f'OPTS="--port=1 --{FLUSH}=${{MODE:-2}}"; exec mysqld $UNSET $OPTS'),
+        shell(f"ulimit -n 9999; exec /opt/own-wrapper {LAZY}"),
         shell('exec mysqld "$@"', "sh", LAZY),
         shell(f"mysqld {LAZY} & chown mysql /run/mysqld; wait"),
         shell("cp /mnt/*.cnf /etc/mysql/conf.d; mysqld") | {"files": {"/mnt/a.cnf": LAZY_FILE}},
