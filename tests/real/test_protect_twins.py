@@ -122,6 +122,8 @@ def test_deleted_pods_return_while_hamgr_is_down(cluster):
     cluster.kubectl("uncordon", *others)
     select_nodes(None)
     cluster.await_whole(1)
+    # No hamgrd saw the old pod end, but the outage is on record.
+    cluster.until(lambda: '"unproved"' in cluster.run_plugin("events", "-o", "json"))
 
 
 def test_only_the_protected_twin_survives_a_host_crash_and_uninstall_leaves_no_taint(cluster):
