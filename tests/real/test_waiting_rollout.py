@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
+from fixtures.waiting import eventually
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.plain_workloads import make_deployment
 from hamgr_sandbox.real.tools import find_program
@@ -55,9 +56,16 @@ def judge(cluster, name):
 
 
 def follow_advice(cluster, name):
-    """Run the command for undoing or finishing the rollout, as the workload's name says."""
-    text = judge(cluster, name).reasons[0].text
-    (command,) = re.findall(rf"To {name.partition('-')[0]} [^`]*`([^`]*)`", text)
+    """Run the command for undoing or finishing the rollout, as the workload's name says.
+
+    Between two revisions, the status only advises waiting for the terminating pod of the earlier one.
+    """
+
+    def find_commands():
+        text = " ".join(each.text for each in judge(cluster, name).reasons[:1])
+        return re.findall(rf"To {name.partition('-')[0]} [^`]*`([^`]*)`", text)
+
+    (command,) = eventually(find_commands, f"advice on the rollout of {name}")
     path = f"{os.path.dirname(find_program('kubectl'))}:{os.environ['PATH']}"
     environment = os.environ | {"KUBECONFIG": str(cluster.sandbox.kubeconfig), "PATH": path}
     subprocess.run(["bash", "-c", command], env=environment, check=True)
