@@ -14,8 +14,15 @@ import pytest
 from fixtures.protected_campaign.cluster import CampaignCluster
 from fixtures.protected_campaign.faults import closing_kubelet_ports
 from fixtures.protected_campaign.play import Play
-from fixtures.protected_campaign.schedules import describe_coverage, draw_schedule, make_ordinary_crash
+from fixtures.protected_campaign.schedules import (
+    SIMULATED_TWISTS,
+    describe_coverage,
+    draw_schedule,
+    make_ordinary_crash,
+)
 from fixtures.releases import install_release
+from simulation.launch import SCENARIOS, simulate
+from simulation.scenario_files import parse_scenario
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -24,6 +31,7 @@ SEEDS = [int(seed) for seed in os.environ.get("HAMGR_SEEDS", "").split()] or ran
 PROFILE = os.environ.get("HAMGR_PROFILE") or "light"
 RESULTS = Path(os.environ.get("HAMGR_RESULTS") or "build/campaign-protected")
 RESET_S = 30
+CLOUD = {"attach_latency_s": 5, "detach_latency_s": 5, "node_args": ()}
 
 
 class Campaign:
@@ -31,8 +39,8 @@ class Campaign:
 
     def __init__(self, directories, release):
         self._directories, self._release = directories, release
-        self._running, self._cluster, self._nodes = ExitStack(), None, 0
-        self._failover_s = {}  # by the number of nodes
+        self._running, self._cluster, self._shape = ExitStack(), None, None
+        self._failover_s = {}  # by the cluster's shape
         self.played = []
 
     def close(self):
@@ -40,28 +48,33 @@ class Campaign:
         self._running.close()
 
     def play(self, schedule):
-        if self._cluster is None or self._nodes != schedule.nodes:
-            self._start_cluster(schedule.nodes)
-        if schedule.nodes not in self._failover_s:
-            self._failover_s[schedule.nodes] = float(os.environ.get("HAMGR_FAILOVER_S") or self._measure_failover())
-        play = self._run(schedule, self._failover_s[schedule.nodes])
+        shape = schedule.nodes, schedule.is_cloud
+        if self._cluster is None or self._shape != shape:
+            self._start_cluster(*shape)
+        if shape not in self._failover_s:
+            self._failover_s[shape] = float(
+                os.environ.get("HAMGR_FAILOVER_S") or self._measure_failover(schedule.nodes)
+            )
+        twists = tuple(each for each in schedule.twists if each.event not in SIMULATED_TWISTS)
+        play = self._run(schedule._replace(twists=twists), self._failover_s[shape])
         self.played.append(schedule)
         return play
 
-    def _start_cluster(self, nodes):
+    def _start_cluster(self, nodes, is_cloud):
         self.close()
-        cluster = CampaignCluster(self._directories.mktemp("campaign") / "sandbox", PROFILE, nodes, self._release)
+        directory = self._directories.mktemp("campaign") / "sandbox"
+        cluster = CampaignCluster(directory, PROFILE, nodes, self._release, **(CLOUD if is_cloud else {}))
         self._running.enter_context(cluster.installed())
         cluster.let_kubelets_read_claims()
         cluster.await_hamgr()
-        self._cluster, self._nodes = cluster, nodes
+        self._cluster, self._shape = cluster, (nodes, is_cloud)
 
-    def _measure_failover(self):
-        play = self._run(make_ordinary_crash(self._nodes), inf)
+    def _measure_failover(self, nodes):
+        play = self._run(make_ordinary_crash(nodes), inf)
         if play.found or self._cluster is None:
             pytest.fail(f"an ordinary crash was not clean: see {RESULTS / 'seed-0'}")
         took_s = max(gap.took_s for gap in play.gaps)
-        print(f"an ordinary failover on {self._nodes} nodes takes {took_s:.1f} s")
+        print(f"an ordinary failover on {nodes} nodes takes {took_s:.1f} s")
         return took_s
 
     def _run(self, schedule, failover_s):
@@ -102,3 +115,11 @@ def test_schedule(campaign, seed):
         schedule = schedule._replace(nodes=3)
     found = campaign.play(schedule).found
     assert not found, "\n".join([*found, f"see {RESULTS / f'seed-{seed}'}"])
+
+
+@pytest.mark.parametrize("file", sorted((SCENARIOS / "compared").iterdir()), ids=lambda file: file.stem)
+def test_hamgr_makes_the_same_requests_as_in_the_simulation(campaign, file):
+    (simulated,) = simulate(file)
+    play = campaign.play(parse_scenario(file.read_text()))
+    print(f"real: {play.describe_requests()}\nsimulated: {simulated['requests']}")
+    assert (play.describe_requests(), play.found) == (simulated["requests"], [])

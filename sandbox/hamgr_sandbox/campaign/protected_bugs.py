@@ -53,7 +53,7 @@ def _play(name: str, rules: Sequence[str], settings: Mapping[str, object]) -> bo
     """Print each rule's first finding, and return whether all have one."""
     settings = {**settings, "HAMGR_FAILOVER_S": _FAILOVER_S, "HAMGR_RESULTS": f"build/bugs/protected-{name}"}
     environment = os.environ | {key: str(value) for key, value in settings.items()}
-    command = ["tools/test-real", "-s", "--tb=short", "tests/real/test_protect_campaign.py"]
+    command = ["tools/test-real", "-s", "--tb=short", "tests/real/test_protect_campaign.py::test_schedule"]
     output = subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout
     found = {rule: [line for line in output.splitlines() if line.startswith(f"{rule}: ")] for rule in rules}
     for rule, lines in found.items():

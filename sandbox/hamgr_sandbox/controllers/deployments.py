@@ -126,7 +126,7 @@ def status(deployment: Object, sets: Sequence[Object]) -> Object:
     replicas, updated = total(sets, "replicas"), total(current, "replicas")
     ready, available = total(sets, "readyReplicas"), total(sets, "availableReplicas")
     counts = {"replicas": replicas, "updatedReplicas": updated, "readyReplicas": ready, "availableReplicas": available}
-    counts["unavailableReplicas"] = max(0, wanted - available)
+    counts["unavailableReplicas"] = max(0, sum(map(_replicas, sets)) - available)
     conditions = deployment.get("status", {}).get("conditions") or []
     for kind, changes in _conditions(deployment, wanted, updated, available, replicas):
         known: Object = next((entry for entry in conditions if entry["type"] == kind), {})

@@ -1,0 +1,139 @@
+"""Audits that need the model's truth. They add to `fixtures.failover_audits`, and report in the same way."""
+
+from math import inf
+
+from fixtures.failover_audits import UNDERSTATED, Gap, list_times
+
+from hamgr.api.incident import seconds
+from hamgr.kube.objects import is_terminating, name_of
+from hamgr.kube.pod_events import parse_time
+
+STOPPED, UNCLEAN_STOP = "working-server-stopped", "unclean-stop"
+UNRECORDED, OVERSTATED, STILL_OPEN = "outage-unrecorded", "outage-overstated", "outage-still-open"
+FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-clear"
+
+_SILENCE_S, _LONG_SILENCE_S = 1.5, 9.0  # before hamgr may stop a server: on fast disks, and on slow ones or without any
+_FLAP_S = 3.0  # a node that is back for less is still in the same silence
+_LAST_LOOK_S = 1.0  # from hamgr's last look at a node to its request
+_SICK_S = 10.0  # the shortest time that a server on a live node must have failed for
+_EDGE_S = 0.5
+_NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
+_VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
+_RETURN_S = 15.0  # until hamgr trusts a node or a pod again
+
+
+def audit_blows(blows, schedule):
+    """hamgr stops a server only on a node that has been silent for its wait, or that has stopped working by itself."""
+    fenced = set()
+    for blow in blows:
+        for server, worked_at in blow.victims.items():
+            silent_s, pod = _measure_silence_s(blow.machine, blow.at), blow.pod
+            what = f"hamgr {f'deleted {name_of(pod)}' if pod else f'detached the disk of {server.pod_name}'}"
+            wait_s = _LONG_SILENCE_S if schedule.is_cloud or not server.mounts else _SILENCE_S
+            if pod and blow.is_forced and not server.mounts:
+                yield f"{UNCLEAN_STOP}: {what} by force, although it has no disk"
+            elif server in fenced or silent_s >= (_SILENCE_S if schedule.deletion else wait_s):
+                fenced.add(server)
+            elif blow.at - worked_at < _SICK_S and server.sigterm_at > blow.at:
+                yield f"{STOPPED}: {what} {blow.at - worked_at:.1f} s after it worked; silence: {silent_s:.1f} s"
+            elif blow.is_forced and pod and not _is_overdue(pod, blow.at):
+                yield f"{UNCLEAN_STOP}: {what} by force within its grace period; silence: {silent_s:.1f} s"
+
+
+def _is_overdue(pod, at):
+    return is_terminating(pod) and parse_time(pod["metadata"]["deletionTimestamp"]) <= at
+
+
+def _measure_silence_s(machine, at):
+    since, slack_s = at, _LAST_LOOK_S
+    for began, ended in reversed(machine.silences):
+        if began < at and (ended or inf) > since - slack_s:
+            since, slack_s = began, _FLAP_S
+    return at - since
+
+
+def _overlap_s(first, second):
+    return max(0.0, min(first.ended, second.ended) - max(first.began, second.began))
+
+
+class Reports:
+    """Compares what hamgr has said about one workload with the truth.
+
+    blind: the times in which news were kept from hamgr. unseen_s: for how long the fault shows no sign.
+    """
+
+    def __init__(self, workload, statuses, blind, unseen_s):
+        self._workload, self._name, self._statuses, self._blind = workload, workload.id, statuses, blind
+        self._unseen_s, self._writes = unseen_s, list_times(workload.list_writes())
+        self._began = self._writes[0]
+        self._downtimes = [each for each in workload.downtimes if not _overlap_s(each, self._find_unwanted())]
+
+    def _find_unwanted(self):
+        """Return the time in which the workload was scaled to zero or had no label."""
+        names = ("scale to 0", "replace the manifest" * self._workload.case.is_variant)
+        actions = self._workload.actions
+        began = min((each.began for each in actions if each.name in names), default=inf)
+        return Gap(began, max((each.ended for each in actions if each.name == "restore"), default=0) + _NOTICE_S)
+
+    def _measure_blind_s(self, span):
+        return sum(_overlap_s(each, span) for each in self._blind)
+
+    def _measure_served_s(self, span):
+        return sum(span.began < at < span.ended for at in self._writes) / 10
+
+    def _format(self, span):
+        return f"{span.began - self._began:.1f} to {span.ended - self._began:.1f} s"
+
+    def audit_outages(self, outages):
+        own = [each for each in outages if each.resource == self._name]
+        if any(not each.until and not each.meant for each in own):
+            yield f"{STILL_OPEN}: {self._name} serves, and its outage has no end"
+        spans = [(Gap(seconds(each.since), seconds(each.until)), each.served) for each in own if each.until]
+        for downtime in self._downtimes:
+            yield from self._audit_downtime(downtime, spans)
+        for span, is_upper_bound in spans:
+            served_s = self._measure_served_s(span) - self._measure_blind_s(span)
+            if not is_upper_bound and served_s > _NOTICE_S:
+                yield f"{OVERSTATED}: {self._name} served for {served_s:.1f} s from {self._format(span)} 'or more'"
+
+    def _audit_downtime(self, downtime, spans):
+        """hamgr cannot know whether a server worked during a silence that ended before its verdict."""
+        took_s, blind_s = downtime.ended - downtime.began, sum(each.took_s for each in self._blind)
+        near = Gap(downtime.began, downtime.ended + _NOTICE_S + blind_s)
+        fact = f"{self._name} was down from {self._format(downtime)}"
+        if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
+            return
+        if not any(_overlap_s(span, near) for span, _ in spans):
+            if took_s > 1:
+                yield f"{UNRECORDED}: {fact}"
+            return
+        own = [(span, is_upper_bound) for span, is_upper_bound in spans if _overlap_s(span, near)]
+        if all(is_upper_bound for _, is_upper_bound in own) and sum(span.took_s for span, _ in own) < took_s - _EDGE_S:
+            yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
+
+    def _measure_known_down_s(self, at):
+        """Return for how long hamgr could have known by then that the workload is down."""
+        for each in (each for each in self._downtimes if each.began <= at <= each.ended):
+            since, case = each.began, self._workload.case
+            if not case.has_probe:  # a server that is starting counts as Ready
+                since = max(since, *(run.began + case.start_s for run in self._workload.read_runs() if run.began < at))
+            return at - since - self._measure_blind_s(Gap(since, at)) - self._unseen_s
+        return 0.0
+
+    def audit_statuses(self):
+        for at, status in self._statuses:
+            if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
+                continue
+            if said.ready and not status.found and (down_s := self._measure_known_down_s(at)) > _NOTICE_S:
+                yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
+                return
+            before = Gap(at - _RETURN_S, at)
+            if said.is_down and self._measure_served_s(before) > _RETURN_S - 0.2 and not self._measure_blind_s(before):
+                yield f"{FALSE_DOWN}: at {at - self._began:.1f} s, {self._name} had served for {_RETURN_S:g} s"
+                return
+
+    def audit_all_clears(self, alerts):
+        for at, event in alerts:
+            is_own = event.data.get("task") == "can_fail_over" and self._name in event.data["workloads"].split()
+            if is_own and (down_s := self._measure_known_down_s(at)) > _NOTICE_S:
+                yield f"{FALSE_ALL_CLEAR}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"

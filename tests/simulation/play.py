@@ -1,0 +1,112 @@
+"""Plays a schedule of the real campaign on the model, and adds the audits that need the model's truth."""
+
+import time
+from contextlib import ExitStack
+
+from fixtures.failover_audits import Gap
+from fixtures.protected_campaign.play import STAYS_DOWN, Play
+from fixtures.protected_campaign.schedules import SIMULATED_TWISTS, Case, Order, Schedule
+from fixtures.protected_campaign.twists import Twists
+
+from hamgr.cli.incident import read_incidents
+from simulation import audits, kernel
+from simulation.model.api import ATTACHMENTS, LEASES, NODES, PODS
+from simulation.model.machine import LATE_STATUS
+from simulation.witness import WatchedProtectedWorkload, Witness
+
+_PREFIX = "db"
+_SETTLE_S = 20
+_DELAY_S = 1.0, 12.0
+_WATCHED = (PODS, NODES, ATTACHMENTS, LEASES, "/secrets", "apps/deployments")
+_FAILOVER_S, _CLOUD_FAILOVER_S = 15, 40  # generous times of an ordinary failover
+
+
+def reduce_to_stage(schedule):
+    """Return the part of a schedule that decides how its cluster looks before anything happens."""
+    cases = tuple(case._replace(order=case.order and Order("restart", 0.0)) for case in schedule.cases)
+    kept = {name: getattr(schedule, name) for name in ("strikes_leader", "is_cloud", "has_application")}
+    return Schedule(
+        0, schedule.nodes, "none", cases, closed_ports="always" * (schedule.closed_ports == "always"), **kept
+    )
+
+
+class SimulatedTwists(Twists):
+    """blind: the times in which Kubernetes kept news from hamgr."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.blind = []
+
+    def _play(self, event, chance):
+        if event not in SIMULATED_TWISTS:
+            super()._play(event, chance)
+            return
+        world, for_s = self._cluster.sandbox, chance.uniform(*_DELAY_S)
+        self.held_s += 2 * for_s
+        self.blind.append(Gap(time.time(), time.time() + for_s))
+        with ExitStack() as repairs:
+            if event == "delay watches":
+                world.network.late_until = dict.fromkeys(chance.sample(_WATCHED, 2), kernel.now + for_s)
+                self._note(f"twist: the watches of {' and '.join(world.network.late_until)} are late")
+            elif event == "lose answers":
+                world.network.loses_answers = True
+                repairs.callback(setattr, world.network, "loses_answers", False)
+            else:
+                for machine in world.machines.values():
+                    machine.set_fault(LATE_STATUS, is_on=True)
+                    repairs.callback(machine.set_fault, LATE_STATUS, is_on=False)
+            time.sleep(for_s)
+        self._note(f"twist: end of '{event}'")
+
+
+class SimulatedPlay(Play):
+    make_workload, make_evidence, make_twists = WatchedProtectedWorkload, Witness, SimulatedTwists
+
+    def __init__(self, cluster, schedule, node=""):
+        super().__init__(cluster, schedule, None, _PREFIX, node)
+        self.witness, self._others = self._evidence, []
+
+    def set_stage(self):
+        """Start the workloads, and return their node. Many schedules can continue from here, each in a fork."""
+        self._place_workloads()
+        self._cluster.await_whole(len(self._workloads) + self._bystanders)
+        time.sleep(_SETTLE_S)
+        return self._node
+
+    def run_from_stage(self):
+        cluster, schedule = self._cluster, self._schedule
+        names = (each.id.rpartition("/")[2] for each in cluster.status().protected if f"/{_PREFIX}-" in each.id)
+        self._others = [WatchedProtectedWorkload(cluster, name, Case("Recreate")) for name in names]
+        for each in self._others:
+            each.start_client()
+        self._start_clients(ExitStack())
+        if schedule.closed_ports:
+            cluster.sandbox.network.are_kubelet_ports_closed = True
+        time.sleep(kernel.chance.uniform(0, 2))  # so that the fault meets the kubelets and daemons at other moments
+        self._play()
+        self._await_true_status()
+        self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)
+        self.found += audits.audit_blows(self.witness.blows, schedule)
+        incidents = read_incidents(cluster.read_published())
+        for each in self._others:
+            self.found += self._audit_reports(each, incidents)
+
+    def _restore_workloads(self):
+        """The application and the bystanders must serve too, even while the node is still away."""
+        super()._restore_workloads()
+        self.found += (f"{STAYS_DOWN}: {each.id}" for each in self._await_service(self._others, time.time()))
+
+    def _is_wrecked(self, workload):
+        return False
+
+    def _audit_against_witness(self, workload, gap, acts, incidents):
+        return self._audit_reports(workload, incidents)
+
+    def _audit_reports(self, workload, incidents):
+        unseen_s = self._fault.unseen_s if self._is_sick else 0
+        reports = audits.Reports(workload, self._cluster.statuses, self._twists.blind, unseen_s)
+        for each in workload.downtimes:
+            self._note(f"no server of {workload.name} works for {each.ended - each.began:.1f} s", each.began)
+        yield from reports.audit_outages([outage for each in incidents for outage in each.outages])
+        yield from reports.audit_statuses()
+        yield from reports.audit_all_clears(self.witness.alerts)

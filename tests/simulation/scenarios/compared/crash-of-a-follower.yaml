@@ -1,0 +1,7 @@
+seed: 3001
+nodes: 3
+fault: crash
+cases:
+- kind: Recreate
+strikes_leader: false
+returns: after the failover

@@ -1,0 +1,7 @@
+seed: 1
+nodes: 2
+fault: killed hamgrd
+cases:
+- kind: Recreate
+strikes_leader: false
+closed_ports: always

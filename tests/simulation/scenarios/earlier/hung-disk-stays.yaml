@@ -1,0 +1,7 @@
+seed: 1
+nodes: 3
+fault: hung disk
+cases:
+- kind: Recreate
+  is_watched: true
+strikes_leader: false

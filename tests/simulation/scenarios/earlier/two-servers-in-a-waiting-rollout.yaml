@@ -1,0 +1,8 @@
+seed: 1
+nodes: 2
+fault: crash
+cases:
+- kind: RollingUpdate
+  order: restart at -5.0 s
+strikes_leader: false
+returns: after the failover

@@ -1,0 +1,47 @@
+"""hamgr passes every audit on the model, and the simulation can be relied on to repeat itself."""
+
+import pytest
+from fixtures.protected_campaign.schedules import FIRST_SMALL_SEED, PHASES, SEEDS_PER_STAGE, draw_schedule
+
+from simulation.launch import SCENARIOS, simulate
+from simulation.scenario_files import format_scenario, parse_scenario
+
+pytestmark = pytest.mark.timeout(1500)
+
+FIXED_SEEDS = [FIRST_SMALL_SEED + stage * SEEDS_PER_STAGE + number for stage in range(20) for number in range(5)]
+
+
+def list_failures(results):
+    return [(each["schedule"], each["found"]) for each in results if each["found"]]
+
+
+def test_a_seed_replays_exactly_alone_and_after_other_seeds():
+    (alone,) = simulate(10_052, "--timeline")
+    first, again = simulate(10_051, 10_052, "--timeline")
+    assert again == alone
+    assert first["digest"] != alone["digest"]
+
+
+def test_a_hundred_fixed_seeds_are_clean():
+    results = simulate(*FIXED_SEEDS)
+    assert (len(results), list_failures(results)) == (100, [])
+
+
+def test_the_fixed_seeds_change_the_leader_in_every_phase():
+    twists = (twist for seed in FIXED_SEEDS for twist in draw_schedule(seed).twists)
+    assert {each.phase for each in twists if each.event.endswith("the leader")} == set(PHASES)
+
+
+def test_the_scenarios_that_once_failed_are_clean():
+    assert list_failures(simulate(*sorted(SCENARIOS.glob("found/*")))) == []
+
+
+def test_a_scenario_file_describes_its_schedule_completely():
+    schedules = list(map(draw_schedule, (*FIXED_SEEDS, 1, 2, 1001)))
+    assert [parse_scenario(format_scenario(each)) for each in schedules] == schedules
+
+
+@pytest.mark.parametrize("text", ["", "seed: [", "seed: 1", "{seed: 1, nodes: 2, fault: crsh, cases: [{kind: claim}]}"])
+def test_a_faulty_scenario_file_is_refused(text):
+    with pytest.raises(ValueError, match="it is not a scenario"):
+        parse_scenario(text)
