@@ -35,7 +35,9 @@ FAULTS = {  # by the name of the scenario that shows each
         ("controller/nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
     ),
     "node-deleted-before-fence": revert(
-        "yes-without-failover", ("controller/round/leaving_nodes", "in catalog.list_placements(node)]", "in ()]")
+        "yes-without-failover",
+        ("controller/round/leaving_nodes", "in catalog.list_placements(node)]", "in ()]"),
+        ("controller/round/leaving_nodes", "if file.admits_any_node else", "if False else"),
     ),
     "failover-stuck-on-bad-spare": revert(
         "yes-without-failover", ("controller/protection/symptoms", "        _check_start(seen, pod),\n", "")

@@ -93,15 +93,23 @@ def _roll(deployment: Object, wanted: int, current: Object | None, old: list[Obj
         return [Scale(current, target)]
     ready = sum(int(item.get("status", {}).get("availableReplicas", 0)) for item in [current, *old])
     spare = min(others, ready - (wanted - unavailable))
+    # Even a broken old pod stays while its successor is not available (rolling.go, maxScaledDown).
+    removable = others + int(current.get("status", {}).get("availableReplicas", 0)) - (wanted - unavailable)
     steps: list[Create | Scale] = []
-    for item in sorted(old, key=lambda item: str(item["metadata"].get("creationTimestamp", ""))):
+    for item in sorted(old, key=_rank_for_removal):
         replicas = _replicas(item)
         broken = replicas - int(item.get("status", {}).get("availableReplicas", 0))
-        fewer = min(replicas, broken + max(0, spare))
+        fewer = min(replicas, broken + max(0, spare), removable)
         if fewer > 0:
             steps.append(Scale(item, replicas - fewer))
             spare -= max(0, fewer - broken)
+            removable -= fewer
     return steps
+
+
+def _rank_for_removal(replica_set: Object) -> tuple[bool, str]:
+    is_whole = replica_set.get("status", {}).get("availableReplicas", 0) >= _replicas(replica_set)
+    return is_whole, str(replica_set["metadata"].get("creationTimestamp", ""))
 
 
 def _replicas(replica_set: Object) -> int:

@@ -57,7 +57,8 @@ class Container:
         kernel.spawn(lambda: self._exit(137), self.process)
 
     def _exit(self, code):
-        """No signal ends a process that waits for its disk."""
+        """No signal ends a process that waits for its disk, though it no longer answers."""
+        self.is_listening = False
         self.machine.wait_for(lambda: not self.is_hung())
         self.end(code)
 
