@@ -122,7 +122,7 @@ _NO_OBSTACLES = {
     # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
     **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed machine-not-started no-self-fence"),
     **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
-    **_declare(WARNING, YES, "node-sick node-tainted pod-not-replaced preset-invalid zone-lost"),
+    **_declare(WARNING, YES, "drain-waits node-sick node-tainted pod-not-replaced preset-invalid zone-lost"),
     # It is down or failing where it is, which does not keep it from leaving a dead node.
     **_declare(CRITICAL, YES, "resource-degraded resource-down resource-gone resource-multiply-active"),
     **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),
@@ -139,7 +139,8 @@ _NO_OBSTACLES = {
     **_declare(CRITICAL, YES, "replica-exposed two-servers unsupported-server writes-wait"),
     **_declare(CRITICAL, YES, "set-overridden stray-writes"),
     "set-missing": Code(CRITICAL, YES),  # it names no resource, and those of the cluster file still fail over
-    **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe writes-unsafe"),
+    "namespace-deleted": Code(CRITICAL, YES),  # its own resources get `missing-workload`
+    **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe replica-disk-small writes-unsafe"),
     # hamgr stops or fences these pods by itself.
     **_declare(CRITICAL, YES, "late-pod misnamed-instance stray-instance unknown-instance unwatched-instance"),
     # No failover uses what is wrong here.

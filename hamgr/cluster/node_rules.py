@@ -10,6 +10,7 @@ WAITS = "waits"
 SHARED = "shared"  # its disk is another resource's
 CORDONED = "cordoned"  # or tainted for removal by an autoscaler
 EVACUATED = "evacuated"  # unlike the other bans, it also moves what runs well
+LEAVES_LAST = "leaves-last"  # no ban: this cordoned node takes the role, so that another instance of the set can move
 MISMATCH = "hamgr-cannot-run"  # the template or a disk selects other nodes
 EVICTING = "hamgr-evicted"  # a NoExecute taint
 CROWDED = "hamgr-does-not-fit"  # other pods are in the way, by a forecast

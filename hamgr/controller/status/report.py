@@ -27,7 +27,7 @@ from hamgr.api.status import (
 from hamgr.cib import history
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, SHOWN_AS_BANS, WAITS
+from hamgr.cluster.node_rules import CLOSED, EVACUATED, LEAVES_LAST, NO_DRIVER, NO_FENCE, SHARED, SHOWN_AS_BANS, WAITS
 from hamgr.cluster.pins import list_pins
 from hamgr.cluster.runnable import find_misused_units
 from hamgr.controller.apart import Submit
@@ -36,6 +36,7 @@ from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.draft import Draft, time_text
+from hamgr.controller.status.drains import explain_drains
 from hamgr.controller.status.health import assess
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import Lasting, Patience
@@ -490,8 +491,8 @@ class Reporter:
         """What is not started for the time being, or not on some node."""
         nodes: dict[str, list[str]] = {}
         for rule in self._cluster_state.rules:
-            if rule.code in (*SHOWN_AS_BANS, SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
-                continue  # the last two ban no node, and the rest are reported elsewhere
+            if rule.code in (*SHOWN_AS_BANS, SHARED, NO_DRIVER, EVACUATED, CLOSED, LEAVES_LAST, NO_FENCE):
+                continue  # the last three ban no node, and the rest are reported elsewhere
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)
@@ -501,6 +502,7 @@ class Reporter:
             yield Finding(
                 "kept-off", f"{why}: {some_of(resources)} will not be started there while another node is available"
             )
+        yield from explain_drains(self._cluster.configured, self._cluster_state.rules, self._parts.peers.of)
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
         yield from self._start_checks.list_findings()

@@ -1,6 +1,6 @@
 """Moves a running resource off a node that is about to be drained, if another node can run it.
 
-Clones are not moved: a set's primary switches over (`node_bans`), and its replicas restart elsewhere when evicted.
+Clones are not moved here: see `set_evacuation`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Turns node rules into location constraints, and lifts those that would leave a resource without a node.
 
 A rule holds for starts alone: an instance that runs well stays where it is. Only the promoted role, and what
-`evacuation` selects, leaves a cordoned node.
+`evacuation` and `set_evacuation` select, leaves a cordoned node.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from hamgr.cluster.node_rules import (
     CORDONED,
     EVACUATED,
     INCOMPLETE,
+    LEAVES_LAST,
     NO_FENCE,
     NO_KUBELET,
     ZONE_TAKEN,
@@ -50,13 +51,14 @@ def apply_node_rules(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
     added = [
         Location(one.id, one.resource, node=one.node, score=-INFINITY)
         for rule in rules
-        if rule.resource in leaves and rule.code not in (CLOSED, NO_FENCE)
+        if rule.resource in leaves and rule.code not in (CLOSED, LEAVES_LAST, NO_FENCE)
         for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
         if not _is_exempt(one, states.get(one.node), leaves[one.resource])
     ]
     for top in cib.resources if rules else ():
         if isinstance(top, Clone) and is_unique(top):
             cordoned = {rule.node for rule in rules if rule.code == CORDONED and rule.resource == top.id}
+            cordoned -= {rule.node for rule in rules if rule.code == LEAVES_LAST and rule.resource == top.id}
             added += _promoted_elsewhere(top, cordoned, cib.node_states)
     blocks = [BlockOnFailure(rule.resource, rule.node, rule.code) for rule in rules if rule.code == NO_FENCE]
     if not added and not blocks:

@@ -18,6 +18,7 @@ from hamgr.planner.placement.containment import find_unfenceable_failures
 from hamgr.planner.placement.evacuation import find_evacuations, settle_bans
 from hamgr.planner.placement.parked_pods import ParkedPods
 from hamgr.planner.placement.partial_instances import find_partial_instance_bans
+from hamgr.planner.placement.set_evacuation import evacuate_sets
 from hamgr.planner.placement.spread import close_unusable_nodes, limit_sharing
 from hamgr.planner.placement.zones import spread_over_zones
 from hamgr.planner.snapshot import Snapshot
@@ -53,6 +54,9 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
             rules += further
             cib = assemble(rules)
     facts = draft.activity.facts
+    if facts is not None and (further := tuple(evacuate_sets(draft, cib, rules, assemble))):
+        rules += further
+        cib = assemble(rules)
     if facts is not None and (further := spread_over_zones(cib, facts, lambda more: assemble((*rules, *more)), now)):
         rules += further
         cib = assemble(rules)
