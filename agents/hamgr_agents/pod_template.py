@@ -27,6 +27,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.occupants import NOT_OURS
 from hamgr.kube.pods import SCHEDULER
+from hamgr.kube.pruning import forbid_pruning
 from hamgr.kube.template_text import load_template
 from hamgr.kube.volumes import SELECTED_NODE, before_scaling, claims_of_set, pod_of_set
 from hamgr.kube.workloads import is_adopted
@@ -223,6 +224,7 @@ def render(template: Mapping[str, Any], *, cluster: str, instance: str, node: st
     annotations = {k: v for k, v in (metadata.get("annotations") or {}).items() if k != ANNOTATION_PARKED}
     lasting = {k: v for k, v in annotations.items() if k != ANNOTATION_DONORS}
     annotations[ANNOTATION_TEMPLATE] = fingerprint((spec, labels, lasting))
+    annotations |= forbid_pruning(annotations)
     _select_for_ephemeral_volumes(spec, node)
     for container in (*listed_in(spec, "initContainers"), *spec["containers"]):
         container["terminationMessagePolicy"] = "FallbackToLogsOnError"  # its log is gone with the pod

@@ -28,12 +28,14 @@ from hamgr.kube.objects import (
     Kind,
     Obj,
     annotations_of,
+    labels_of,
     name_of,
     namespace_of,
     revision_of,
     uid_of,
 )
 from hamgr.kube.pods import awaits_scheduler, delete_gracefully, is_unbound, list_in
+from hamgr.kube.pruning import forbid_pruning
 from hamgr.kube.volumes import attached_pv, claims_of
 
 _WORKERS = 16
@@ -182,7 +184,10 @@ class _Work:
     def _stamp(self, kind: Kind, obj: Obj) -> Obj | str:
         """The object with its stamp; else why it cannot be stamped, for good, which is empty for one that is gone."""
         path = kind.path(name_of(obj), namespace_of(obj))
-        body = {"metadata": {"uid": uid_of(obj), "annotations": {ANNOTATION_LEADER: self.token}}}
+        annotations = {ANNOTATION_LEADER: self.token}
+        if kind is POD and LABEL_CLUSTER in labels_of(obj):  # release 0.5.0 made its pods without these
+            annotations |= forbid_pruning(annotations_of(obj))
+        body = {"metadata": {"uid": uid_of(obj), "annotations": annotations}}
         try:
             stamped = self.kube.patch_merge(path, body)
             if kind is POD and is_unbound(stamped):

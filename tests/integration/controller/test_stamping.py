@@ -182,3 +182,10 @@ def test_only_a_refused_stamp_waits_for_a_deposed_leaders_deadline(world, cache,
     stamping.begin(["default"], (), 7)
     wait_until(lambda: stamping.done)
     assert len(overlaps) == (0 if is_refused else 3)
+
+
+def test_a_pod_of_an_earlier_release_gets_the_options_for_argo_cd(world: World, takeovers: Takeovers) -> None:
+    key = "argocd.argoproj.io/sync-options"
+    world.kube.patch_merge(POD.path("db-n1", "default"), {"metadata": {"annotations": {key: None}}})
+    takeovers.next(world.kube)
+    assert annotations_of(pod(world))[key] == "Prune=false"
