@@ -70,6 +70,7 @@ test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian packag
 PART = tests/incidents tests/real
 test-release: setup-real ## weekly in CI: the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
 	@tools/setup git:git redis-server:redis-server redis-cli:redis-tools
+	@tools/conda-program helm kubernetes-helm=3.19 helm3 >/dev/null
 	failed=0; \
 	$(if $(filter tests/incidents%,$(PART)),$(SIDE_BY_SIDE) -n 2 --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
 	$(if $(filter-out tests/incidents%,$(PART)),tools/test-real --file-times -m long $(filter-out tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -19,12 +20,23 @@ from hamgr.kube.connection import KubeConfig
 
 
 def explain_helm_route(workload: Workload) -> str:
+    argument = f"--post-renderer-args {workload.namespace}/{workload}"
     return (
-        "From now on, upgrade the release with hamgr's post-renderer. For Helm 4, install it once:\n"
+        "From now on, upgrade the release with hamgr's post-renderer. With Helm 3, add this to each `helm upgrade`:\n"
+        f"  --post-renderer hamgr --post-renderer-args post-render {argument}\n"
+        "With Helm 4, install it once:\n"
         "  hamgr post-render --write-plugin ~/.hamgr-helm && helm plugin install ~/.hamgr-helm\n"
         "and add this to each `helm upgrade`:\n"
-        f"  --post-renderer hamgr --post-renderer-args {workload.namespace}/{workload}\n"
+        f"  --post-renderer hamgr {argument}\n"
     )
+
+
+def _is_helm_3() -> bool:
+    try:
+        done = subprocess.run(["helm", "version", "--short"], capture_output=True, timeout=10, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return done.stdout.lstrip(b"v").startswith(b"3.")
 
 
 def _write_plugin(directory: Path) -> None:
@@ -49,6 +61,12 @@ def post_render(ctx: click.Context, /, *, workload: str, kube_context: str, writ
     """Copy manifests from stdin to stdout, with what hamgr has changed in a live workload and its Services."""
     if write_plugin is not None:
         _write_plugin(write_plugin)
+        if _is_helm_3():  # the exit code stops the printed `helm plugin install`
+            raise CommandError(
+                "the plugin is written, but the helm on your PATH is Helm 3, and installing it there would break "
+                "Helm's other plugins. Helm 3 needs only these options: --post-renderer hamgr --post-renderer-args "
+                "post-render --post-renderer-args NAMESPACE/KIND/NAME"
+            )
         return Exit.OK
     if (workload or "").count("/") != 2:
         ctx.fail("name the workload with its namespace, such as shop/deployment/mariadb")

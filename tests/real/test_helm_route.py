@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from fixtures.manual import ROOT
 from fixtures.mariadb_cluster import running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
 from hamgr_sandbox.examples import EXAMPLES
@@ -19,9 +20,11 @@ pytestmark = pytest.mark.timeout(900)
 
 
 class HelmCluster(ZonedCluster):
+    helm = ""  # the program, if not the sandbox's Helm 4
+
     def run_shell(self, script):
         home = self.sandbox.layout.root.parent
-        path = f"{Path(sys.executable).parent}:{Path(find_program('helm')).parent}:{os.environ['PATH']}"
+        path = f"{Path(sys.executable).parent}:{Path(self.helm or find_program('helm')).parent}:{os.environ['PATH']}"
         env = {"HOME": str(home), "PATH": path, "KUBECONFIG": str(self.sandbox.kubeconfig)}
         log(f"$ {script}")
         done = subprocess.run(["bash", "-ec", script], cwd=home, env=env, capture_output=True, text=True, check=False)
@@ -58,3 +61,21 @@ def test_helm_upgrades_the_image_of_a_pair_and_of_the_single_database_after_it(t
         stage.convert("unreplicate", "--keep=1")
         stage.upgrade("10.11.13", options, servers=1)
         stage.assert_single(1)
+
+
+@pytest.mark.long
+def test_helm_3_upgrades_a_pair_and_is_not_given_the_plugin(tmp_path):
+    stage = HelmCluster(tmp_path / "sandbox", verb="")
+    stage.helm = ROOT / "build/programs/helm3/bin/helm"
+    assert stage.helm.exists(), "make test-release installs Helm 3"
+    with running(stage), stage.writing(2) as await_rows:
+        code, output = stage.run("replicate", stage.workload, "--helm", "--yes")
+        assert code == 0, output
+        options, install, _ = re.findall(r"(?m)^  (hamgr post-render .*|--post-renderer .*)", output)[-3:]
+        with pytest.raises(AssertionError, match="is Helm 3"):
+            stage.run_shell(install)
+        stage.run_shell("helm plugin list")
+        stage.await_pair()
+        stage.upgrade("10.11.12", options, servers=2)
+        stage.await_pair()
+        await_rows()
