@@ -109,7 +109,10 @@ class OfflineRelease:
         for pod in self._pods:
             refusal = f"cannot release {workload}: pod {name_of(pod)}"
             if LABEL_INSTANCE in labels_of(pod):
-                raise AdoptionError(f"{refusal} belongs to a replicated set, which Kubernetes alone cannot run")
+                raise AdoptionError(
+                    f"{refusal} belongs to a replicated set, which Kubernetes alone cannot run. Get hamgr running "
+                    "again, and repeat the command"
+                )
             if ANNOTATION_LENT not in annotations_of(pod):
                 raise AdoptionError(f"{refusal} uses its claim, but has its template from the cluster file")
         refuse_mistaken_name(self._kube, workload)

@@ -89,9 +89,12 @@ def add_group(
 
 def list_claims_in_file(file: ClusterFile, workload: Workload) -> list[str]:
     """Return the claims that the workload's resource and the disks in its group name."""
-    application = find_application(file, workload)
-    parts = next((list(tree(top)) for top in file.to_cib().resources if application in list(tree(top))), [])
-    own = (p for p in parts if isinstance(p, Primitive) and (p == application or holds_disk(file.agents, p)))
+    if (application := find_application(file, workload)) is None:
+        return []
+    cib, name = file.to_cib(), base_of(application.id)
+    ids = next(ids for top in cib.resources if name in (ids := {part.id for part in tree(top)}))
+    parts = (p for p in primitives(cib) if base_of(p.id) in ids)
+    own = (p for p in parts if base_of(p.id) == name or holds_disk(file.agents, p))
     return [held.claim for held in map(holdings_of, own) if held.claim]
 
 
@@ -114,7 +117,7 @@ def find_resources(file: ClusterFile, workload: Workload, *, split_groups: bool 
         parts = [part for part in tree(top) if isinstance(part, Primitive)]
         if not any(map(belongs, parts)):
             continue
-        if isinstance(top, Clone) and split_groups:
+        if isinstance(top, Clone) and (split_groups or not workload.exists):
             found += tree(top)
             continue
         if isinstance(top, Clone):

@@ -23,6 +23,7 @@ from hamgr.adoption.steps import WriteFile, list_steps, rehearse_phases
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.status import some_of
+from hamgr.cib.instances import base_of
 from hamgr.cli.change import difference
 from hamgr.cli.connection import Target, find_cluster_name, knows_etcd, open_store, target
 from hamgr.cli.exits import CommandError
@@ -30,6 +31,7 @@ from hamgr.cli.handover import connect_to_kubernetes, handover_options, tolerate
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.published import PublishedStore
+from hamgr.cli.release_namespace import plan_deleted_namespaces, release_namespace
 from hamgr.cli.store_leader import StoreLeader, as_leader
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
@@ -116,7 +118,7 @@ def _read_workload(store: Store | None, kube: Kube, namespace: str, reference: s
         file = None if store is None else StoreLeader(store).read_file().file
         if file is not None and (application := find_application(file, gone)):
             named = Workload.sketch(reference, namespace, list_claims_in_file(file, gone))
-            return sketch_from_pods(kube, named, application.id)
+            return sketch_from_pods(kube, named, base_of(application.id))
         if (gone := sketch_from_pods(kube, gone)).claims:
             return gone
         raise
@@ -202,10 +204,17 @@ def release(
         ctx.fail("name one workload, such as deployment/mariadb, or give --all")
     where = target(ctx)
     with connect_to_kubernetes(where) as kube, _reach_leader(where, offline=offline) as store:
+        leader = None if store is None else StoreLeader(store)
+        cluster = find_cluster_name(where) if leader is None else leader.cluster
+        scope = namespace or ("" if everything else find_namespace(kube.config))
+        for deleted in plan_deleted_namespaces(kube, leader, cluster, scope, workload or ""):
+            release_namespace(deleted, leader, yes=yes, dry_run=dry_run, timeout_s=timeout)
+            if scope:
+                return Exit.OK
         if everything and store is None:
-            workloads = list(find_lent_workloads(kube, namespace, find_cluster_name(where)))
+            workloads = list(find_lent_workloads(kube, namespace, cluster))
         else:
-            named = [(namespace or find_namespace(kube.config), workload)]
+            named = [(scope, workload)]
             sources = _list_lenders(store, kube, namespace) if everything and store else named
             workloads = [_read_workload(store, kube, *source) for source in sources]
         if namespace and not workloads:
@@ -217,7 +226,6 @@ def release(
                 return Exit.OK
             with tolerate_absent_leader(warn, only_prints=dry_run):
                 planned.check()
-            leader = None if store is None else StoreLeader(store)
             rehearse_phases(planned.list_phases(), handover, leader, only_prints=dry_run)
             if dry_run:
                 click.echo("".join(f"# {line}\n" for line in _warn_of_deletion(handover)), nl=False)
@@ -230,7 +238,7 @@ def release(
         for handover in handovers:
             _run(store, handover)
         if everything and (store is None or namespace):
-            _require_nothing_left(kube, namespace, store.config.cluster if store else find_cluster_name(where))
+            _require_nothing_left(kube, namespace, cluster)
     return Exit.OK
 
 

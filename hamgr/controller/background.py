@@ -12,6 +12,7 @@ from hamgr.controller.configuration.config_map import ConfigMapSource
 from hamgr.controller.configuration.copier import Copier
 from hamgr.controller.configuration.image_recorder import ImageRecorder
 from hamgr.controller.deps import ControllerDeps
+from hamgr.controller.disks.deleted_namespaces import DeletedNamespaces
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.nodes.rejoin import Rejoin
@@ -73,7 +74,8 @@ class Background:
         self.copier = Copier(self.kube, settings.namespace, deps.store, settings.account)
         self.attachers = AttacherReplacement(self.kube)
         self.etcd = EtcdWatch(deps.store.config, self.kube, deps.cache)
-        self.chores: list[Chore] = [self.copier, self.attachers]
+        self.deleted_namespaces = DeletedNamespaces(self.kube, deps.cache, cluster)
+        self.chores: list[Chore] = [self.copier, self.attachers, self.deleted_namespaces]
         self.chores += () if deps.store.config.in_kubernetes else (self.etcd,)
         self.chores.append(ImageRecorder(self.kube, deps.cache, cluster, self.workloads.known))
         self.attacher_lease = AttacherLease(self.kube, deps.cache, deps.clock) if self.kube and deps.cache else None

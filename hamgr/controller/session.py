@@ -145,7 +145,8 @@ class LeaderSession:
         )
         self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
         workloads, kube, submit = self._background.workloads, self._background.kube, self._background.inquiries.submit
-        targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads)
+        deleted = self._background.deleted_namespaces
+        targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads, lambda: deleted.names)
         self._guard = guard = FenceGuard(parts, store, deps.cache, disks.holding_fence)
         fences = make_fences(parts, deps, self._past, self._background, guard, targets, post)
         self._parking = Parking(parts, fences, deps.cache, self._questions.submit, workloads.known)

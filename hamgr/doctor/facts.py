@@ -19,6 +19,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.fit import Destinations
 from hamgr.kube.gateway import Kube
+from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import BUDGET, CSI_DRIVER, PV, Obj
 from hamgr.kube.rights import Right, find_missing, list_failover_rights
 from hamgr.protection.catalog import Catalog
@@ -50,6 +51,8 @@ def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
         with suppress(NotFound, Forbidden):
             budgets += kube.list(BUDGET.collection(namespace)).items
     missing = find_missing(kube, list_failover_rights(namespaces))
+    deleted = {name for name in {each.namespace for each in missing} if name and is_deleted(kube, name)}
+    missing = [each for each in missing if each.namespace not in deleted]  # no upgrade could grant them
     return Survey(tuple(missing), check_right_to_replace(kube), frozenset(unattached), tuple(budgets))
 
 

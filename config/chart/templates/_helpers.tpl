@@ -38,6 +38,22 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{/*
+The value `namespaces` as JSON. An upgrade leaves out the deleted ones, in which it could create no Role. Without a
+cluster, as under `helm template`, no lookup finds anything.
+*/}}
+{{- define "hamgr.namespaces" -}}
+{{- $names := .Values.namespaces | default list | uniq }}
+{{- if and .Release.IsUpgrade (lookup "v1" "Namespace" "" "kube-system") }}
+{{- range $name := $names }}
+{{- if ne (dig "status" "phase" "" (lookup "v1" "Namespace" "" (toString $name))) "Active" }}
+{{- $names = without $names $name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toJson $names }}
+{{- end }}
+
+{{/*
 The repository's own manifests, with this release's names in them: `hamgr-system` is its namespace, and each document of the
 namespace `default` is repeated for each of `namespaces`. Arguments: the root context, and the file.
 */}}
@@ -50,7 +66,7 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 {{- else if and $isRoleReplaced (contains "\nkind: Role\n" $document) (contains "namespace: EACH" $document) }}
 {{- else if and (contains "\nkind: Secret\n" $document) (include "hamgr.omitsSecrets" $root) }}
 {{- else if contains "namespace: EACH" $document }}
-{{- range $namespace := uniq $root.Values.namespaces }}
+{{- range $namespace := include "hamgr.namespaces" $root | fromJsonArray }}
 {{- /* hamgr's own namespace has a Role and a RoleBinding named hamgrd already. */}}
 {{- $role := ternary "hamgrd-resources" "hamgrd" (eq $namespace $root.Release.Namespace) }}
 ---

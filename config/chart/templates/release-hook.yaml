@@ -20,7 +20,7 @@ metadata:
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list]}
   - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list]}
-  - {apiGroups: [""], resources: [nodes, persistentvolumes], verbs: [get]}
+  - {apiGroups: [""], resources: [namespaces, nodes, persistentvolumes], verbs: [get]}
   - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -31,14 +31,17 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
-{{- range .Values.namespaces }}
+{{- /*
+Not hooks: Helm could not create one in a namespace that was deleted since, and the uninstall would fail. Their
+ServiceAccount is created only by the uninstall. With protectOnly there is nothing to release.
+*/}}
+{{- range .Values.protectOnly | empty | ternary (include "hamgr.namespaces" . | fromJsonArray) list }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $name }}
+  name: {{ $name }}-workloads
   namespace: {{ . }}
-  annotations: {{- toYaml $hook | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, patch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [list, delete]}
@@ -50,10 +53,9 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $name }}
+  name: {{ $name }}-workloads
   namespace: {{ . }}
-  annotations: {{- toYaml $hook | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-workloads}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace }}}
 {{- end }}
@@ -65,6 +67,7 @@ metadata:
   labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "1"
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
   template:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.api.status import Finding
@@ -31,7 +31,14 @@ from hamgr.scheduler.unpack.status import unpack
 class Disks:
     """Reads the watch cache. Used by the control thread alone, unless said. Without a cache there are none."""
 
-    def __init__(self, parts: Parts, cache: Cache | None, workloads: Workloads) -> None:
+    def __init__(
+        self,
+        parts: Parts,
+        cache: Cache | None,
+        workloads: Workloads,
+        deleted_namespaces: Callable[[], Collection[str]] = tuple,
+    ) -> None:
+        self._deleted_namespaces = deleted_namespaces
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._cluster_name = parts.cluster_name
@@ -96,7 +103,8 @@ class Disks:
         has_obstacle = foreign or any(findings.doomed_disks(disks)) or any(findings.attached_twice(disks, attachments))
         for name in self._list_holders(cib) if has_obstacle else ():
             own = self.of(cib, cache, (name,))
-            found = [*findings.doomed_disks(own), *findings.foreign_users(foreign, own, self._cluster_name)]
+            recoverable = {claim: disk for claim, disk in own.items() if claim[0] not in self._deleted_namespaces()}
+            found = [*findings.doomed_disks(recoverable), *findings.foreign_users(foreign, own, self._cluster_name)]
             found += findings.attached_twice(own, attachments)
             yield from (replace(each, resource=name) for each in found)
         lent_by = lenders(cib)

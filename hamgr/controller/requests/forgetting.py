@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 
+from hamgr.adoption.deleted_namespace import is_kept
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.cib.instances import base_of
@@ -15,7 +16,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.claim_marks import MEMBER, is_copied, read_marks
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import PVC, Obj, name_of, namespace_of
+from hamgr.kube.objects import PVC, Obj, is_terminating, name_of, namespace_of
 from hamgr.store.leadership import Leadership
 
 
@@ -31,7 +32,8 @@ def forget_set(
 
     def is_member(claim: Obj) -> bool:
         marks = read_marks(claim)
-        return (marks.set, marks.copy) == (name, MEMBER) and not is_copied(claim)
+        is_released = is_terminating(claim) and not is_kept(claim, "")
+        return (marks.set, marks.copy) == (name, MEMBER) and not (is_copied(claim) or is_released)
 
     def delete_record() -> api.Done:
         for claim in filter(is_member, cache.list(PVC)):
