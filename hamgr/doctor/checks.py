@@ -14,7 +14,7 @@ from hamgr.cluster.pod_specs import claims_used
 from hamgr.cluster.profile_choice import ETCD, LIGHT
 from hamgr.cluster.tree import primitives
 from hamgr.doctor import casualties, fencing, light, needs, protected, services, zones
-from hamgr.doctor.disks import check_protected_disks
+from hamgr.doctor.disks import check_protected_disks, check_replica_sizes
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
@@ -175,6 +175,7 @@ PROTECTED_CHECKS: tuple[Check[Facts], ...] = (
 RESOURCE_CHECKS: tuple[Check[Facts], ...] = (
     Check("volume types", check_volumes, needs=needs.resource_disk),
     Check("CSI drivers", fencing.check_drivers, in_status=False, needs=needs.resource_disk),
+    Check("size of the replicas' disks", check_replica_sizes, in_status=False, needs=needs.primary),
     Check("nodes and zones", check_nodes, needs=needs.resource),
     Check(MANAGERS_CHECK, check_managers, in_status=False, needs=needs.resource),
     Check("disruption budgets", check_budgets, in_status=False, needs=needs.resource),

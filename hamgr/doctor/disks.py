@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.api.status import Finding
+from hamgr.cib.instances import base_of
 from hamgr.cluster.claims import Claim
 from hamgr.doctor.facts import Facts
 from hamgr.kube.objects import PV, PVC, VOLUME_ATTACHMENT, Obj, name_of
+from hamgr.kube.occupants import parse_amounts
 from hamgr.kube.volumes import (
     UnusableVolume,
     Volume,
@@ -38,6 +41,23 @@ def check_protected_disks(facts: Facts) -> Iterator[Finding]:
             own = {(subject.namespace, claim): disks[subject.namespace, claim] for claim in subject.volumes}
             yield from (replace(each, resource=subject.id) for each in attached_twice(own, attachments))
         yield from reclaim_policies(disks)
+
+
+def check_replica_sizes(facts: Facts) -> Iterator[Finding]:
+    """Compare the volumes, not the requests: a claim that asks for more may not have grown."""
+    for primary in (each for each in facts.resources if each.is_serving_instance):
+        replicas = (each for each in facts.resources if base_of(each.id) == base_of(primary.id))
+        for replica in (each for each in replicas if len(each.volumes) == len(primary.volumes)):
+            for (claim, pv), primarys in zip(replica.volumes.items(), primary.volumes.values(), strict=True):
+                has, needs = (each["spec"].get("capacity") or {} for each in (pv, primarys))
+                if 0 < parse_amounts(has)["storage"] < parse_amounts(needs)["storage"]:
+                    patch = json.dumps({"spec": {"resources": {"requests": needs}}}, separators=(",", ":"))
+                    text = (
+                        f"the disk of {replica.id} has {has['storage']} and the primary's has {needs['storage']}, so "
+                        "the replica fills up first. Grow it (docs/replication.md#grow-the-disks): "
+                        f"`kubectl -n {replica.namespace} patch pvc {claim} -p '{patch}'`"
+                    )
+                    yield Finding("replica-disk-small", text, resource=replica.id)
 
 
 def doubled_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]], pvs: Iterable[Obj]) -> Iterator[Finding]:

@@ -64,3 +64,7 @@ def resource_disk(facts: Facts) -> str:
 
 def clone(facts: Facts) -> str:
     return resource(facts) or ("" if facts.configured.clones else "there is no replicated set")
+
+
+def primary(facts: Facts) -> str:
+    return clone(facts) or ("" if any(each.is_serving_instance for each in facts.resources) else "no primary serves")

@@ -15,12 +15,14 @@ from hamgr.kube.objects import (
     DEPLOYMENT,
     LABEL_CLUSTER,
     LABEL_RESOURCE,
+    LABEL_ROLE,
     POD,
     STATEFUL_SET,
     Kind,
     Obj,
     instance_of,
     is_terminating,
+    labels_of,
     namespace_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
@@ -55,6 +57,11 @@ class Subject:
     @property
     def namespace(self) -> str:
         return namespace_of(self.pod)
+
+    @property
+    def is_serving_instance(self) -> bool:
+        """Whether it is the instance of a set to which writers are sent."""
+        return base_of(self.id) != self.id and LABEL_ROLE in labels_of(self.pod)
 
 
 def describe_protected(

@@ -18,6 +18,10 @@ SEPARATOR = "end-of-block\n"
 SET_PASSWORD = "export MYSQL_PWD=change-me\n"
 FILL = "CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY) SELECT seq AS id FROM shop.seq_1_to_100"
 COUNT = "SELECT COUNT(*) FROM shop.orders"
+ALLOW_EXPANSION = """kubectl patch storageclass sandbox-disk -p '{"allowVolumeExpansion":true}'\n"""
+RESIZE = """read -r volume size <<<"$(kubectl get pvc CLAIM -o 'jsonpath={.spec.volumeName} {.spec..storage}')"
+kubectl patch pv $volume -p '{"spec":{"capacity":{"storage":"'$size'"}}}'
+"""
 TAKE_SNAPSHOT = """kubectl create -f - <<END
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshot
@@ -76,18 +80,33 @@ def make_query(service, sql):
 
 
 def test_the_replication_page(tmp_path):
-    """The switchover comes last, so that the rows are counted on the replaced disk."""
+    """The rows are counted after both disks were replaced."""
     page = ROOT / "docs/replication.md"
     start = f'hamgr sandbox up\neval "$(hamgr sandbox env)"\n{SET_PASSWORD}'
-    set_up, settle, show, switch_over, show_claims, *replace_disk = list_commands(page)
+    set_up, settle, show, switch_over, show_claims, stop_1, replace_1, stop_0, replace_0, grow = list_commands(page)
     fill, count = make_query("mariadb-rw", FILL), make_query("mariadb-rw", COUNT)
-    commands = [start, set_up, settle, show, fill, show_claims, *replace_disk, settle, switch_over, count]
+    commands = [start, set_up, settle, show, fill, show_claims, stop_1, replace_1, settle, switch_over, settle]
+    warned, grown = (f"{RESIZE.replace('CLAIM', f'data-mariadb-{n}')}hamgr doctor || true\n" for n in (0, 1))
+    commands += [
+        stop_0,
+        replace_0,
+        settle,
+        f"{switch_over}# back\n",
+        settle,
+        ALLOW_EXPANSION,
+        grow,
+        warned,
+        grown,
+        count,
+    ]
     output = run_commands(commands, tmp_path)
     if SHOULD_WRITE:
         write_output(page, output)
     assert {"Promoted", "Unpromoted"} <= set(output[show].split())
     assert re.search(r"n\d +1 +data-mariadb-1", output[show_claims])
     assert "mariadb:1" in output[switch_over]
+    assert "the disk of mariadb:1 has 10Gi" in output[warned]
+    assert "the disk of mariadb:1 has" not in output[grown]
     assert output[count] == "100\n"
 
 
