@@ -9,9 +9,11 @@ from fixtures.protected_campaign.schedules import SIMULATED_TWISTS, Case, Order,
 from fixtures.protected_campaign.twists import Twists
 
 from hamgr.cli.incident import read_incidents
-from simulation import audits, kernel
+from simulation import kernel
 from simulation.model.api import ATTACHMENTS, LEASES, NODES, PODS
 from simulation.model.machine import LATE_STATUS
+from simulation.report_audits import Reports
+from simulation.stop_audits import audit_blows
 from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
@@ -86,7 +88,7 @@ class SimulatedPlay(Play):
         self._play()
         self._await_true_status()
         self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)
-        self.found += audits.audit_blows(self.witness.blows, schedule)
+        self.found += audit_blows(self.witness.blows, schedule)
         incidents = read_incidents(cluster.read_published())
         for each in self._others:
             self.found += self._audit_reports(each, incidents)
@@ -104,7 +106,7 @@ class SimulatedPlay(Play):
 
     def _audit_reports(self, workload, incidents):
         unseen_s = self._fault.unseen_s if self._is_sick else 0
-        reports = audits.Reports(workload, self._cluster.statuses, self._twists.blind, unseen_s)
+        reports = Reports(workload, self._cluster.statuses, self._twists.blind, unseen_s)
         for each in workload.downtimes:
             self._note(f"no server of {workload.name} works for {each.ended - each.began:.1f} s", each.began)
         yield from reports.audit_outages([outage for each in incidents for outage in each.outages])
