@@ -1,4 +1,4 @@
-"""Audits hamgr's reports against the model's truth. They add to `fixtures.failover_audits`, and report in the same way."""
+"""Audits hamgr's reports against the model's truth, in the manner of `fixtures.failover_audits`."""
 
 from math import inf
 
