@@ -7,7 +7,9 @@ import random
 import sys
 import threading
 import time
+from contextlib import nullcontext
 from functools import partial
+from importlib import import_module
 from itertools import count
 
 from greenlet import getcurrent
@@ -152,6 +154,8 @@ def install():
     time.sleep = _sleep
     os.urandom = random._urandom = random.randbytes
     os.getpid = lambda: 1
+    # Each real process has its own. Shared, it would stop them all when one is killed or frozen while it holds it.
+    import_module("concurrent.futures.thread")._global_shutdown_lock = nullcontext()
     kernel.seed("imports")
     hash_in_order(Thread)
 
