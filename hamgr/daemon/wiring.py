@@ -54,11 +54,12 @@ from hamgr.fencer.fencer import Fencer
 from hamgr.fencer.history import FENCES, EtcdRecords, records_of
 from hamgr.fencer.records import FenceRecord, Target
 from hamgr.fencer.topology import FencingConfig
+from hamgr.kube._deleted_nodes import dial_node
 from hamgr.kube.absent import no_kube
 from hamgr.kube.cache import Cache
 from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
-from hamgr.kube.kubelets import Kubelets, check_answer
+from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
 from hamgr.kube.nodes import boot_id as reported_boot_id
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LEASE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
@@ -463,7 +464,7 @@ class _FencerFactory:
                 last_seen=lambda name, namespace: cache.final_state(POD, name, namespace) if cache else None,
                 unmounted=self._unmounted,
                 kubelet_lives=kubelet_lives,
-                kubelet_answers=lambda node: cache is not None and check_answer(cache.get(NODE, node)),
+                kubelet_answers=lambda node: cache is not None and dial_node(cache, node),
                 until_detached=lambda names: cache.until_one_goes(VOLUME_ATTACHMENT, names) if cache else time.sleep,
                 confirmed=records.confirmed,
                 programs=fence_programs(self._settings),

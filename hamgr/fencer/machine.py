@@ -287,7 +287,8 @@ def needs_last_look(record: FenceRecord, seen: Seen, step: Step) -> bool:
     A kubelet that answers although Kubernetes has given its node up does not count: it reports to nobody.
     """
     deletes = isinstance(step, Act) and step.effect is Effect.DELETE_POD
-    return deletes and bool(seen.node.ready) and next_step(record, replace(seen, kubelet_lives=True)) != step
+    may_be_back = bool(seen.node.ready) or not seen.node.exists
+    return deletes and may_be_back and next_step(record, replace(seen, kubelet_lives=True)) != step
 
 
 def _refuse_false_proof(record: FenceRecord, seen: Seen) -> Step | None:

@@ -52,12 +52,14 @@ class Contact:
     silent_for_s: for how long each dial has met silence; None: the last one has not, or no dial ever got through, so
     that something else may be in the way (a firewall between it and us). age_s: since the last dial has ended.
     is_closed: the kubelet has never answered, or has stopped while its node was well. No answer is no evidence then.
+    answer_age_s: since the last dial that it answered was begun.
     """
 
     answers: bool
     silent_for_s: float | None = None
     age_s: float = field(default=0.0, compare=False)
     is_closed: bool = field(default=False, compare=False)
+    answer_age_s: float = field(default=float("inf"), compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +71,7 @@ class _Known:
     reached: bool = False  # a dial has got through to that host once
     has_answered: bool = False
     is_failing: bool = False  # the last dial was not answered, however long ago
+    answered_at: float = float("-inf")
 
 
 class Kubelets:
@@ -97,7 +100,8 @@ class Kubelets:
             return None
         since = known.silent_since if known.reached else None
         silent_for_s = None if since is None else now - since
-        return Contact(known.heard is Heard.ANSWER, silent_for_s, now - known.heard_at, not known.has_answered)
+        answers, is_closed = known.heard is Heard.ANSWER, not known.has_answered
+        return Contact(answers, silent_for_s, now - known.heard_at, is_closed, now - known.answered_at)
 
     def get_to_know(self, node: Mapping[str, Any]) -> None:
         """Have a kubelet asked that is well, once in a while, so that its silence means something later on."""
@@ -156,8 +160,9 @@ class Kubelets:
             if is_answer:
                 self._failing_while_well.pop(name, None)
             has_answered = known.has_answered or is_answer
+            answered_at = began if is_answer else known.answered_at
             self._known[name] = _Known(
-                known.asked_at, heard, self._clock(), since, reached, has_answered, not is_answer
+                known.asked_at, heard, self._clock(), since, reached, has_answered, not is_answer, answered_at
             )
         if reached and since is not None and known.silent_since is None:
             self.on_silence()

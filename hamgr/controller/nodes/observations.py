@@ -12,8 +12,10 @@ import structlog
 
 from hamgr.cluster.membership import NodeView
 from hamgr.controller.nodes.node_index import NodeIndex
+from hamgr.heartbeat.hearing import SUSPECT_S
 from hamgr.heartbeat.notice import Notice
 from hamgr.kube import nodes as kube_nodes
+from hamgr.kube._deleted_nodes import recall_deleted
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.kubelets import Kubelets
@@ -227,9 +229,16 @@ class NodeObservations:
         return beat_s
 
     def measure_silence_s(self, node: str) -> float:
-        """Return for how long the node has been silent, or 0 without heartbeats: leases alone overestimate it."""
-        silence_s = 0.0 if self._notice is None else self._notice.measure_silence_s(node)
-        return min(silence_s, sign[0]) if (sign := self.last_sign(node)) else silence_s
+        """Return for how long the node has been silent by its heartbeats. Leases alone would overestimate that.
+
+        The result is 0 without heartbeats, and if the node has outlived them: then only its hamgrd had ended.
+        """
+        if self._notice is None or not (silence_s := self._notice.measure_silence_s(node)):
+            return 0.0
+        obj, sign = self.node_object(node), self.last_sign(node)
+        contact = None if obj is None or self._kubelets is None else self._kubelets.look(obj)
+        life_s = min(silence_s, sign[0] if sign else inf, contact.answer_age_s if contact else inf)
+        return life_s if silence_s - life_s < SUSPECT_S else 0.0
 
     def measure_kubelet_silence_s(self, node: str) -> float:
         """Return for how long the node's kubelet has certainly been silent, by its port or by its late Lease."""
@@ -401,12 +410,7 @@ class NodeObservations:
         return self._notice is not None and self._notice.has_host_answered(node)
 
     def _recall_deleted(self, node: str) -> Mapping[str, Any] | None:
-        """Return the last state of a deleted Node, whose kubelet may still answer, unless its address is reused."""
-        if self._cache is None or self._kubelets is None or (last := self._cache.last_seen(NODE, node)) is None:
-            return None
-        address = kube_nodes.internal_address(last)
-        is_reused = any(kube_nodes.internal_address(other) == address for other in self._cache.list(NODE))
-        return last if address and not is_reused else None
+        return None if self._cache is None or self._kubelets is None else recall_deleted(self._cache, node)
 
     def list_closed_kubelets(self) -> list[str]:
         """Return the Ready nodes whose kubelets' port this daemon cannot reach."""

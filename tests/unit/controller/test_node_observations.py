@@ -328,3 +328,12 @@ def test_heartbeats_that_outlive_the_lease_do_not_show_that_the_node_served(beat
     observations.note([Change("members/n1", None)])
     now[0] += 2
     assert observations.bound_last_service_s("n1") == served_s
+
+
+@pytest.mark.parametrize(("answer_age_s", "silence_s"), [(60.0, 5.0), (4.75, 4.75), (2.0, 0.0)])
+def test_heartbeats_do_not_measure_the_silence_of_a_node_that_has_outlived_its_hamgrd(answer_age_s, silence_s):
+    cache = SimpleNamespace(get=lambda _kind, name: {"metadata": {"name": name}})
+    kubelets = SimpleNamespace(look=lambda _node: Contact(False, 1.5, answer_age_s=answer_age_s))
+    notice = SimpleNamespace(measure_silence_s=lambda _node: 5.0, lived_s_ago=lambda _node: 5.25)
+    observations = NodeObservations(NOBODY, cache, None, kubelets=kubelets, notice=notice)
+    assert observations.measure_silence_s("n1") == silence_s
