@@ -113,7 +113,8 @@ class Hamgrd(Container):
             self.end(error.exit_code)
             return
         if self._daemon is not None:
-            self.is_listening = True
+            self.is_listening, self.joined_at = True, time.time()
+            self.machine.daemons.append(self)
             self._daemon.controller.run(self._sigterm)
             self._daemon.close()
         self.end(0)

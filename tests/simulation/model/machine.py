@@ -11,13 +11,16 @@ POD_NETWORK, RUNTIME, CSI, LATE_STATUS = "pod network", "runtime", "csi", "late 
 
 
 class Machine:
-    """silences: when the machine was off, frozen or cut off, as [from, to]; the last may have no end yet."""
+    """silences: when the machine was off, frozen or cut off, as [from, to]; the last may have no end yet.
+
+    daemons: each hamgrd that has run there. freed_at: when each address of a pod was given up.
+    """
 
     def __init__(self, world, name):
         self.world, self.name, self.number = world, name, int(name[1:])
         self.address = f"10.0.0.{self.number}"
         self.faults, self.is_silent, self.silences = {OFF}, True, [[time.time(), None]]
-        self.mounts, self.containers, self.kubelet = {}, [], None
+        self.mounts, self.containers, self.kubelet, self.daemons, self.freed_at = {}, [], None, [], {}
         self._boots, self._pod_numbers, self._waiters, self._processes = count(1), count(1), [], []
 
     def announce(self):
