@@ -70,5 +70,6 @@ class LastServers:
 def _make_pod(namespace: str, run: Run, runs: Mapping[str, Run]) -> Obj:
     """Return a stand-in for a deleted pod that this daemon has never seen."""
     metadata = {"name": run.pod, "namespace": namespace, "uid": run.uid, "creationTimestamp": text_of(run.created_at)}
-    volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": claim}} for claim in runs if runs[claim] == run]
+    claims = (claim for claim in runs if claim and runs[claim] == run)
+    volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": claim}} for claim in claims]
     return {"metadata": metadata, "spec": {"nodeName": run.node, "volumes": volumes}, "status": {}}

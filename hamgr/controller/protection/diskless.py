@@ -8,27 +8,21 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from hamgr.api._data_verdict import DataVerdict
-from hamgr.api.incident import text_of
-from hamgr.api.status import FailoverStatus, Finding
+from hamgr.api.status import Finding
 from hamgr.cib.durations import parse_ms
 from hamgr.controller.fencing.protected_targets import make_current_judge
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._permission import explain_refusal
 from hamgr.controller.protection.facts import explain_missing_pod
-from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import list_dead_nodes
-from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.steps import Facts, Owner, Phase, Step, choose_step
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.kube.nodes import is_declared_off
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.planner.fence_cost import DETECTION_S
-from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Placement, Workload
 
 SILENCE_S = 10.0
@@ -37,45 +31,43 @@ _EVERY_S = 0.2
 
 
 class DisklessPods:
-    """Used by the control thread alone."""
+    """Used by the control thread alone.
 
-    def __init__(
-        self, parts: Parts, leader: Leader, catalog: Catalog, journal: Journal, replacement: ListedPodReplacement
-    ) -> None:
-        self._parts, self._leader, self._catalog = parts, leader, catalog
-        self._journal, self._replacement = journal, replacement
-        restored = journal.restore(parts.recorder.workload_events)
-        self._outages = {each.workload: each for each in restored if not each.claims}
+    stranded: by workload, a pod that has yet to be deleted on a dead node, and why it must stay for now, or "".
+    """
+
+    def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, replacement: ListedPodReplacement) -> None:
+        self._parts, self._leader, self._catalog, self._replacement = parts, leader, catalog, replacement
         self._due_at: dict[str, float] = {}  # by dead node
-        self._looked_at = parts.clock() - _EVERY_S
+        self._looked_at = parts.clock()
+        self.stranded: dict[str, tuple[Obj, str]] = {}
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
-        """Return whether the status has changed."""
+        """Return whether the findings have changed."""
         parts, dead = self._parts, list_dead_nodes(self._parts, self._leader)
-        if not (dead or self._due_at or self._outages) or parts.clock() - self._looked_at < _EVERY_S:
+        if dead == self._due_at.keys() and (not dead or parts.clock() - self._looked_at < _EVERY_S):
             return False
-        self._looked_at, before = parts.clock(), (self.describe(), self.findings)
+        self._looked_at, before, self.stranded = parts.clock(), self.findings, {}
         self._due_at = {node: self._due_at.get(node) or self._choose_due_time(node) for node in dead}
         cleared = dead & self._leader.list_fenced_nodes()
         due: dict[str, list[Obj]] = {node: [] for node in cleared if parts.clock() >= self._due_at[node]}
-        workloads = {each.id: each for each in self._catalog.list_diskless()}
-        for name in self._outages.keys() - workloads.keys():
-            self._journal.record_up(self._outages.pop(name), None, "", verdict=str(DataVerdict.NO_DISK))
-        for workload in workloads.values():
+        workloads = self._catalog.list_diskless()
+        for workload in workloads:
             stranded = [pod for pod in workload.pods if node_of(pod) in dead and not is_terminating(pod)]
             holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, stranded))}
             for pod in (pod for pod in stranded if not holds[node_of(pod)]):
                 due[node_of(pod)].append(pod)
-            self._follow_outage(workload, dead, stranded, next(filter(None, holds.values()), ""))
+            if stranded:
+                self.stranded[workload.id] = stranded[0], max(holds.values())
         dns = [pod for pod in self._catalog.list_dns_pods() if parts.settings.replaces_dns and node_of(pod) in due]
         for pod in (pod for pod in dns if not is_terminating(pod)):
             due[node_of(pod)].append(pod)
         self._replacement.note_due(due)
-        own = (pod for each in workloads.values() for pod in each.pods)
+        own = (pod for each in workloads for pod in each.pods)
         parts.abandoned[:] = (pod for pod in own if node_of(pod) in due and is_terminating(pod))
         self.findings = list(self._report_errors(pod for own in due.values() for pod in own))
-        return before != (self.describe(), self.findings)
+        return before != self.findings
 
     def _choose_due_time(self, node: str) -> float:
         """Every daemon hears the heartbeats, so a new leader finds the same time as the last one."""
@@ -98,30 +90,13 @@ class DisklessPods:
     def _explain_guard(self, node: str) -> str:
         return str(self._leader.fences.refusal(node) or f"the fence of node {node} has not begun")
 
-    def _follow_outage(self, workload: Workload, dead: frozenset[str], stranded: list[Obj], hold: str) -> None:
-        """The loss of a node is an outage only if no replica serves elsewhere."""
-        serving = next((pod for pod in workload.pods if is_serving(pod, dead)), None)
-        outage, now = self._outages.get(workload.id), self._parts.now()
-        if outage is None and stranded and serving is None and workload.replicas:
-            outage = Failover(workload.id, node_of(stranded[0]), set(), now, is_down=True)
-            self._outages[workload.id] = outage
-            self._journal.record_down(outage, workload, f"{outage.source} is lost", unasked=True)
-        if outage is None:
-            return
-        outage.enter(self._choose_step(workload, stranded, hold), now)
-        if serving is None and workload.replicas:
-            self._journal.record_step(outage, workload)
-            self._journal.save(outage)
-            return
-        del self._outages[workload.id]
-        end = {"probed": bool(serving and is_probed(serving)), "verdict": str(DataVerdict.NO_DISK)}
-        self._journal.record_up(outage, workload, node_of(serving or {}), **end)
-
-    def _choose_step(self, workload: Workload, stranded: list[Obj], hold: str) -> Step:
+    def choose_step(self, workload: Workload) -> Step:
+        """Return what a workload that is down waits for."""
+        old, hold = self.stranded.get(workload.id, (None, ""))
         if hold:
             return Step(Phase.WAITING, Owner.WAITING, hold, is_trouble=True)
-        if stranded:
-            return Step(Phase.FENCING, Owner.FENCING, f"hamgr deletes pod {name_of(stranded[0])}")
+        if old is not None:
+            return Step(Phase.FENCING, Owner.FENCING, f"hamgr deletes pod {name_of(old)}")
         staying = (pod for pod in workload.pods if not is_terminating(pod))
         pod = max(staying, key=lambda pod: (has_run(pod), bool(node_of(pod))), default=None)
         step = choose_step(Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload)))
@@ -132,10 +107,3 @@ class DisklessPods:
             if error := self._replacement.errors.get(uid_of(pod)):
                 text = f"hamgr cannot delete pod {pod['metadata']['namespace']}/{name_of(pod)} on the lost node"
                 yield Finding("pod-not-replaced", f"{text} {node_of(pod)}: {error}", node=node_of(pod))
-
-    def describe(self) -> dict[str, list[tuple[str, FailoverStatus]]]:
-        """Return the outages as in `FailoverView.running`."""
-        return {
-            name: [(each.source, FailoverStatus(str(each.step.phase), each.step.reason, text_of(each.phase_since)))]
-            for name, each in self._outages.items()
-        }

@@ -10,11 +10,14 @@ from hamgr.controller.protection.steps import Owner, Phase, Step
 from hamgr.fencer.reasons import drop_numbers
 from hamgr.fencer.records import FenceRecord, Protected
 
+NO_CLAIM = ""  # stands for the claim of a workload without a disk, and any of its pods can serve it
+
 
 @dataclass(eq=False)
 class Failover:
     """Times are seconds since the epoch.
 
+    claims: empty for a workload without a disk.
     is_down: its outage is on record. Without one, only a disk is left on a dead node, as of a scaled-down workload.
     is_observed: its node lives and no fence has begun, so that hamgr only reports the outage.
     is_planned: it began with the deletion of the pod, as in a rollout, and nothing has gone wrong since.

@@ -13,6 +13,7 @@ from hamgr.api.status import FailoverStatus, Finding
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.disk_mover import DiskMover
+from hamgr.controller.protection.diskless import DisklessPods
 from hamgr.controller.protection.facts import gather_facts
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders, list_dead_nodes
@@ -22,7 +23,7 @@ from hamgr.controller.protection.moves import Moves
 from hamgr.controller.protection.outages import Outages
 from hamgr.controller.protection.service_watch import FIRST_START_S, ServiceWatch
 from hamgr.controller.protection.sightings import Sightings
-from hamgr.controller.protection.steps import Fence, Phase, choose_step
+from hamgr.controller.protection.steps import Fence, Phase, Step, choose_step
 from hamgr.controller.protection.symptoms import Cause
 from hamgr.controller.protection.view import FailoverView, ObservedOutage
 from hamgr.fencer.records import FenceRecord, Protected
@@ -30,6 +31,7 @@ from hamgr.kube.objects import Obj, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.replacement import report_contest
+from hamgr.protection.workloads import Workload
 
 _PAUSE_PER_WORK = 4  # so that hundreds of failovers leave most of the control thread to the fences
 
@@ -48,14 +50,15 @@ class Failovers:
         mover: DiskMover,
         reports: KubeReports,
         watch: ServiceWatch | None = None,
+        diskless: DisklessPods | None = None,
     ) -> None:
         self._watch = watch or ServiceWatch(parts, catalog, Sightings(), lambda: None)
         self._moves = Moves(parts, leader, catalog, self._watch, reports)
         self._outages = Outages(parts, catalog, journal, self._watch)
         self._parts, self._leader, self._catalog = parts, leader, catalog
-        self._journal, self._mover, self._reports = journal, mover, reports
+        self._journal, self._mover, self._reports, self._diskless = journal, mover, reports, diskless
         self._open: dict[str, list[Failover]] = {}  # by workload; a StatefulSet may lose several nodes
-        for failover in (each for each in journal.restore(parts.recorder.workload_events) if each.claims):
+        for failover in journal.restore(parts.recorder.workload_events):
             self._open.setdefault(failover.workload, []).append(failover)
         self._latest: dict[str, FenceRecord] = {}  # the leader takes a fence's progress only between two plans
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node
@@ -97,6 +100,8 @@ class Failovers:
         for placement in (each for node in holders.losses for each in self._catalog.list_placements(node)):
             if not holders.is_only_deleted(placement):
                 self._begin(placement.name, placement.node, placement.claims)
+        for name, (pod, _) in self._diskless.stranded.items() if self._diskless else ():
+            self._begin(name, node_of(pod), ())
         has_changed, subjects = self._observe_outages(holders), []
         self._parts.unkillable.clear()
         self._asked.clear()
@@ -137,7 +142,7 @@ class Failovers:
             name, node = found.workload.id, node_of(found.pod) if found.pod else ""
             new = Failover(name, node, set(found.claims), self._parts.now(), is_down=True, is_observed=True)
             own = self._open.get(name, [])
-            if any(each.claims & new.claims for each in own) or self._is_covered(new, holders):
+            if any(each.claims & new.claims or not new.claims for each in own) or self._is_covered(new, holders):
                 continue
             if same := next((each for each in own if each.source == node), None):
                 same.claims.update(found.claims)
@@ -160,11 +165,15 @@ class Failovers:
         taking = [each for each in holders.records if any(one.name == failover.workload for one in each.protected)]
         placement = holders.find_placement(failover)
         failover.enter(failover.step, now)
-        if placement or any(failover.is_named_by(each) and failover.is_recent(each) for each in taking):
+        is_stranded = placement or (self._diskless and failover.workload in self._diskless.stranded)
+        if is_stranded or any(failover.is_named_by(each) and failover.is_recent(each) for each in taking):
             failover.is_observed = failover.is_planned = False
         self._outages.follow(failover, workload, holders, taking)
         if workload is None or not (failover.is_down or placement):
             self._end(failover)
+            return []
+        if self._diskless and not failover.claims:
+            self._record_step(failover, workload, self._diskless.choose_step(workload))
             return []
         facts = gather_facts(self._catalog.cache, failover, workload, taking, self._leader.fences.config.drivers)
         live = None if placement else self._moves.find_placement(failover, workload)
@@ -197,12 +206,7 @@ class Failovers:
             self._parts.unkillable.add(uid_of(patient))
         if patient and step.fault and step.fault.cause is not Cause.WORKLOAD and (fault or step.fault.awaits_dial):
             self._asked.add(uid_of(patient))
-        failover.enter(step, now)
-        has_gone_wrong = failover.is_planned and (fault is not None or now - failover.began >= FIRST_START_S)
-        failover.is_planned &= not has_gone_wrong
-        if failover.is_down:
-            self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong)
-            self._journal.save(failover)
+        self._record_step(failover, workload, step)
         if step.fence is Fence.SICK and step.fault and live:
             self._moves.begin(failover, live, step.fault, holders)
         elif step.fence is not None and placement is not None:
@@ -210,6 +214,15 @@ class Failovers:
         if step.disk_actions and facts.pod is not None and not failover.is_observed:
             self._mover.move(failover, node_of(facts.pod), step.disk_actions)
         return [subject] * step.wants_report + ([patient] if patient and has_run(patient) else [])
+
+    def _record_step(self, failover: Failover, workload: Workload, step: Step) -> None:
+        failover.enter(step, now := self._parts.now())
+        has_fault = step.fault is not None and step.fault.is_due
+        has_gone_wrong = failover.is_planned and (has_fault or now - failover.began >= FIRST_START_S)
+        failover.is_planned &= not has_gone_wrong
+        if failover.is_down:
+            self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong)
+            self._journal.save(failover)
 
     def _end(self, failover: Failover) -> None:
         self._open[failover.workload].remove(failover)

@@ -6,11 +6,12 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Any
 
+from hamgr.api._data_verdict import DataVerdict
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._last_servers import Run
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.facts import list_fenced_pods
-from hamgr.controller.protection.failover import Failover
+from hamgr.controller.protection.failover import NO_CLAIM, Failover
 from hamgr.controller.protection.holders import Holders, Loss
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.outage_start import OutageStart, find_outage_start
@@ -22,7 +23,7 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import NODE, POD, PVC, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import has_ended, is_of_job, is_ready, node_of
+from hamgr.kube.pods import has_ended, has_run, is_of_job, is_ready, node_of
 from hamgr.kube.takers import allows_sharing, is_exclusive
 from hamgr.kube.volumes import claims_of, written_claims
 from hamgr.kube.workloads import find_parent
@@ -62,7 +63,7 @@ class Outages:
         self, failover: Failover, workload: Workload | None, holders: Holders, taking: list[FenceRecord]
     ) -> None:
         """Record the outage's beginning or end. It lasts while a claim that is wanted has no serving pod."""
-        wanted = failover.claims & self._list_wanted_claims(failover, workload) if workload else set()
+        wanted = (failover.claims or {NO_CLAIM}) & self._list_wanted_claims(failover, workload) if workload else set()
         fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
         if failover.is_down:  # though its node is back, a running fence may still delete the pod
             fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
@@ -72,7 +73,7 @@ class Outages:
         own_pods = (pod for pod in ready if failover.is_down and not failover.claims.isdisjoint(claims_of(pod)))
         failover.unserving = frozenset(uid_of(pod) for pod in own_pods if not self._watch.is_back(pod))
         serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)
-        users = {claim: pod for pod in serving for claim in claims_of(pod)}
+        users = {claim: pod for pod in serving for claim in (NO_CLAIM, *claims_of(pod))}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
         if workload is not None and (failover.is_down or was_down):
             self._note_writers(failover, workload)
@@ -120,9 +121,11 @@ class Outages:
     def _describe_start(self, failover: Failover, workload: Workload) -> dict[str, Any]:
         cache, source = self._catalog.cache, failover.source
         users = [pod for pod in workload.pods if not failover.claims.isdisjoint(claims_of(pod))]
-        old = [pod for pod in users if node_of(pod) == source]
-        if not old:
-            old = [pod for pod in self._list_known_users(failover, workload.namespace) if node_of(pod) == source]
+        known = self._list_known_users(failover, workload.namespace) if failover.claims else workload.pods
+        ran = [pod for pod in known if node_of(pod) == source and has_run(pod) and not is_of_job(pod)]
+        served = set(map(uid_of, self._watch.get_last_servers(workload.id).values()))
+        old = [pod for pod in ran if is_ready(pod) and pod in workload.pods]
+        old = old or [pod for pod in ran if uid_of(pod) in served] or ran
         node = cache.get(NODE, source) or cache.last_seen(NODE, source)
         found = find_outage_start(node, old, users)
         if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):
@@ -157,6 +160,8 @@ class Outages:
         return f"{parent[1] if parent else ''}/{claim}" if is_alone and not allows_sharing(workload.obj) else ""
 
     def _judge_data(self, failover: Failover, taking: Iterable[FenceRecord]) -> dict[str, Any]:
+        if not failover.claims:
+            return {"verdict": str(DataVerdict.NO_DISK)}
         fences = [e for e in taking if failover.is_recent(e) and (e.proofs or _has_released(e, failover.claims))]
         pods = self._catalog.cache.list(POD, failover.workload.partition("/")[0])
         staying = {uid_of(pod) for pod in pods if not (is_terminating(pod) or has_ended(pod))}

@@ -66,10 +66,10 @@ class Protection:
         background.chores += (self._bars, ProbeWatch(parts, background.kube, catalog, sightings))
         background.chores += (dials, PodNetworks(parts, background.kube, catalog.cache, sightings)) if dials else ()
         watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
-        self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch)
         replacement = ListedPodReplacement(background.kube, self._is_back)
         background.chores.append(replacement)
-        self._diskless = DisklessPods(parts, leader, catalog, journal, replacement)
+        self._diskless = DisklessPods(parts, leader, catalog, replacement)
+        self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch, self._diskless)
         self._overlaps = Overlaps(catalog, journal)
         self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
         self._names: set[str] = set()
@@ -99,8 +99,8 @@ class Protection:
         if not self._catalog.is_complete:
             return False
         self._sweeper.advance(self._fences.records)
-        has_changed = self._parts.cluster.file is not None and self.failovers.advance()
-        has_changed |= self._parts.cluster.file is not None and self._diskless.advance()
+        has_changed = self._parts.cluster.file is not None and self._diskless.advance()
+        has_changed |= self._parts.cluster.file is not None and self.failovers.advance()
         has_changed |= self._overlaps.advance()
         self._images.pull_for_replacements(waiting := self.failovers.list_waiting_pods())
         self._retries.follow(waiting)
@@ -115,9 +115,7 @@ class Protection:
         workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
         found = [*self._overlaps.findings, *self._diskless.findings, *self._report_taints()]
         options = self._parts.cluster.options() if workloads else Values({})
-        view = self.failovers.take_view()
-        view = replace(view, running={**view.running, **self._diskless.describe()})
-        return partial(self._add_to, workloads, view, options, found)
+        return partial(self._add_to, workloads, self.failovers.take_view(), options, found)
 
     def _add_to(
         self, workloads: list[Workload], view: FailoverView, options: Values, found: list[Finding], doc: StatusDoc

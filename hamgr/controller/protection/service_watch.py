@@ -12,6 +12,7 @@ from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._last_servers import LastServers, Run
 from hamgr.controller.protection._writers import read_creation
+from hamgr.controller.protection.failover import NO_CLAIM
 from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.probe_watch import is_about_ready_run
@@ -163,6 +164,8 @@ class ServiceWatch:
             return claims if staying or any(map(self._is_replaced, known)) else set()
         if not workload.replicas or is_terminating(workload.obj):
             return set()
+        if workload.is_diskless(self._catalog.cache):
+            return {NO_CLAIM}
         first = (spec.get("ordinals") or {}).get("start", 0)
         numbers = range(first, first + workload.replicas) if workload.kind is STATEFUL_SET else ()
         numbered = (claim for n in numbers for claim in claims_of_set(name_of(workload.obj), spec, n).values())
@@ -221,15 +224,15 @@ class ServiceWatch:
         self._services[workload.id] = services = {claim: known[claim] for claim in wanted & known.keys()}
         is_sound = not self._is_doubted(workload)
         for claim in sorted(wanted):
-            users, last = [pod for pod in pods if claim in claims_of(pod)], services.get(claim)
+            users, last = [pod for pod in pods if claim in (NO_CLAIM, *claims_of(pod))], services.get(claim)
             same = next((pod for pod in users if last and uid_of(pod) == uid_of(last.pod)), None)
             up = [pod for pod in users if is_serving(pod, (), self.failed_pods)]  # `Outages` follows dead nodes
             up = [pod for pod in up if not (last and pod is same and last.has_restarted(pod))]
             if up:
-                pod = same if same and same in up else up[0]
+                pod = min(up, key=lambda each: (Run.of(each).ready_at, each is not same))
                 if last and (missed := self._describe_missed(workload, last, pod)):
                     is_sound, last.is_interrupted = False, True
-                    yield missed
+                    yield replace(missed, claims=missed.claims if claim else frozenset())
                 else:
                     is_sound &= self._note_service(services, claim, pod)
                 continue
@@ -247,7 +250,7 @@ class ServiceWatch:
             else:
                 found = None if is_stranded else self._describe_no_start(workload, claim, users, since)
             if found is not None:
-                yield found
+                yield replace(found, claims=found.claims if claim else frozenset())
         self._save(workload.id)
         if is_sound:
             self._sound[workload.id] = workload
@@ -284,8 +287,12 @@ class ServiceWatch:
         if any(uid_of(each) == last.run.uid and not is_terminating(each) for each in workload.pods):
             return None  # two pods share the claim
         found = self._describe_deletion(workload, last, found_at)
-        was_ready_before = found.start and run.created_at < int(found.start.at) and run.ready_at <= found.start.at
-        return None if was_ready_before else replace(found, is_over=True)
+        ended_at = found.start.at if found.start else 0.0
+        if workload.is_diskless(self._catalog.cache):  # a rolling update deletes a pod as soon as the next is Ready
+            may_have_served = run.ready_at <= ended_at or workload.replicas > 1
+        else:
+            may_have_served = run.ready_at <= ended_at and run.created_at < int(ended_at)
+        return None if may_have_served else replace(found, is_over=True)
 
     def _describe_end(self, workload: Workload, last: Service, pod: Obj | None, since: float) -> Interruption | None:
         """pod: the one that served, as it is now, unless it is gone or has ended."""

@@ -10,7 +10,6 @@ from fixtures.sick_world import DB, SickWorld
 from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected, make_current_judge
 from hamgr.controller.protection.diskless import DisklessPods
-from hamgr.controller.protection.journal import Journal
 from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
@@ -36,20 +35,17 @@ class ShopWorld(SickWorld):
         self.add_pod("shop", 1, "n2", READY)
         self.pass_time()
 
-    def lead(self):
-        super().lead()
+    def make_diskless(self):
         kube = SimpleNamespace(
             get=lambda path: self.kube.find(NODE, path.rpartition("/")[2]),
             patch_merge=lambda path, patch: self.kube.change(NODE, path.rpartition("/")[2], spec=patch["spec"]),
             delete=self._delete,
         )
         self.replacement = ListedPodReplacement(kube, lambda _node: self.is_back)
-        journal = Journal(self.parts, lambda *_: None)
-        self.diskless = DisklessPods(self.parts, self.leader, self.catalog, journal, self.replacement)
+        return DisklessPods(self.parts, self.leader, self.catalog, self.replacement)
 
     def advance(self, seconds=0.2):
         super().advance(seconds)
-        self.diskless.advance()
         self.replacement.run_once()
 
     def _delete(self, path, uid, grace):
@@ -61,8 +57,11 @@ class ShopWorld(SickWorld):
         self.deleted.append((name, grace))
         self.kube.put(POD, pod | {"metadata": pod["metadata"] | {"deletionTimestamp": text_of(self.time + grace)}})
 
+    def list_outages(self):
+        return self.failovers.take_view().running.get(SHOP, [])
+
     def read_reason(self):
-        return self.diskless.describe()[SHOP][0][1].reason
+        return self.list_outages()[0][1].reason
 
 
 @pytest.fixture
@@ -85,7 +84,33 @@ def test_its_pod_is_deleted_without_force_after_ten_seconds_of_silence_and_the_o
     (incident,) = world.list_incidents()
     assert [(each.resource, bool(each.until)) for each in incident.outages] == [(SHOP, True)]
     assert (incident.data_certain, "may have kept running" in incident.data) == (False, True)
-    assert world.diskless.describe() == {}
+    assert world.list_outages() == []
+
+
+def set_ready(world, name, is_ready):
+    ready = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": text_of(world.time)}
+    world.kube.change(POD, name, status={"conditions": [ready]})
+
+
+@pytest.mark.parametrize("has_leader", [True, False])
+def test_an_outage_on_a_live_node_is_recorded_even_while_nobody_leads(world, has_leader):
+    set_ready(world, "shop-1", is_ready=False)
+    world.pass_time(8) if has_leader else setattr(world, "time", world.time + 8)
+    set_ready(world, "shop-1", is_ready=True)
+    world.lead()
+    world.pass_time(2)
+    (incident,) = world.list_incidents()
+    assert ([(each.resource, bool(each.until)) for each in incident.outages], world.deleted) == ([(SHOP, True)], [])
+
+
+def test_a_rolling_update_is_no_outage(world):
+    world.add_pod("shop", 2, "n1", READY)
+    world.kube.change(POD, "shop-2", metadata={"creationTimestamp": text_of(world.time)})
+    set_ready(world, "shop-2", is_ready=True)
+    deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
+    world.kube.change(POD, "shop-1", metadata=deletion)
+    world.pass_time(2)
+    assert not [each for each in world.events if each.resource == SHOP and each.code == "workload_down"]
 
 
 def test_fencing_wait_sets_the_time():
@@ -129,7 +154,7 @@ def test_the_loss_of_one_replica_is_no_outage_and_its_pod_leaves_the_service_eve
     world.add_pod("shop", 2, "n1", READY)
     world.crash("n2")
     world.pass_time(12)
-    assert (world.deleted, world.diskless.describe()) == ([("shop-1", 30)], {})
+    assert (world.deleted, world.list_outages()) == ([("shop-1", 30)], [])
 
 
 def test_a_refused_deletion_is_reported_and_keeps_no_other_pod_there(world):
