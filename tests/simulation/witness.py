@@ -65,6 +65,7 @@ class WatchedWorkload(Workload):
             now, working = time.time(), [s for s in self._world.servers if s.app == self.name and s.is_working()]
             for server in working:
                 server.worked_at = now
+            working = list(filter(self._is_own, working))
             if any(map(self._is_ready, working)):
                 self._writes.append(Write(int(now * 1e9)))
             if last and not working:
@@ -74,6 +75,10 @@ class WatchedWorkload(Workload):
             last = working[0] if working else None
             kernel.wait(_PACE_S)
 
+    def _is_own(self, server):
+        """A StatefulSet's second pod has a disk and clients of its own."""
+        return server.app == self.name and (not self.is_set or server.pod_name == self.service)
+
     def _is_ready(self, server):
         pod = self._world.api.find(PODS, server.pod_name, "default")
         return pod is not None and uid_of(pod) == server.pod_uid and is_ready(pod)
@@ -82,7 +87,7 @@ class WatchedWorkload(Workload):
         return self._writes
 
     def read_runs(self):
-        own = (each for each in self._world.servers if each.app == self.name and each.ended > each.began)
+        own = (each for each in self._world.servers if self._is_own(each) and each.ended > each.began)
         return [Run(each.began, min(each.ended, time.time()), each.pod_name, each.machine.name) for each in own]
 
 

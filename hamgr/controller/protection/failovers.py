@@ -236,7 +236,7 @@ class Failovers:
             return failover.node or failover.source, state
 
         def observe(failover: Failover) -> ObservedOutage:
-            return ObservedOutage(failover.node, failover.step.reason, failover.is_planned)
+            return ObservedOutage(failover.node, failover.step.reason, failover.is_planned, frozenset(failover.claims))
 
         down = {name: [each for each in own if each.is_down] for name, own in self._open.items()}
         return FailoverView(

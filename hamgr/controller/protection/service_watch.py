@@ -243,7 +243,7 @@ class ServiceWatch:
                     last.is_confirmed, last.restarts = True, max(last.restarts, reached)
                 last.has_failed |= same is not None and not is_terminating(same)
                 last.end_run(now)
-            is_stranded = any(node_of(pod) in dead_nodes for pod in users)
+            is_stranded = any(node_of(pod) in dead_nodes and (claim or not is_terminating(pod)) for pod in users)
             if last is not None:
                 found = None if is_stranded else self._describe_end(workload, last, same, since)
                 last.is_interrupted |= is_stranded or found is not None

@@ -11,6 +11,7 @@ from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import Obj, is_terminating
+from hamgr.kube.volumes import claims_of
 from hamgr.protection._serving import is_serving as is_serving
 from hamgr.protection.workloads import Workload
 
@@ -21,6 +22,7 @@ class ObservedOutage(NamedTuple):
     node: str
     reason: str
     is_planned: bool
+    claims: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +57,9 @@ class FailoverView:
         for node, state in running:
             text = f"{name} is down on {node} ({state.phase}): {state.reason}"
             yield Finding("workload-down", text, WARNING if serving else CRITICAL, name, node)
-        observed = self.observed.get(name, ()) if serving < workload.replicas else ()
+        served = {claim for pod in filter(self.is_serving, workload.pods) for claim in claims_of(pod)}
+        # A StatefulSet that is scaled down keeps its surplus pod until the others are Ready.
+        observed = [e for e in self.observed.get(name, ()) if serving < workload.replicas or e.claims - served]
         for outage in observed:
             where = f" and is down on {outage.node}" if outage.node else ""
             where = " while Kubernetes replaces its deleted pod" if outage.is_planned else where

@@ -108,8 +108,10 @@ class AttachDetach:
                 left = Attached(volume, node, confirmed=False, in_use=place in in_use, reported=False)
                 self.actual[place] = left
 
-    def _node_changed(self, _: str, node: Object, __: Object | None) -> None:
+    def _node_changed(self, _: str, node: Object, old: Object | None) -> None:
         name = node["metadata"]["name"]
+        if old is None:  # a Node that has registered again does not list its volumes yet
+            self._unreported.add(name)
         in_use = set(node.get("status", {}).get("volumesInUse") or [])
         for place, attached in list(self.actual.items()):
             if attached.node == name:
