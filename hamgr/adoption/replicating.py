@@ -75,6 +75,8 @@ class Replication:
         self._marks, self._is_unrecorded = marks, not self._is_new and self.pair.has_lost_record()
         has_run = self._is_unrecorded or (not self._is_new and self.pair.read_primary() is not None)
         self.is_return = has_run and not self.is_written
+        if self.is_return and not pairing.kept and any(each.copy and not each.set for each in marks.values()):
+            self.pairing = replace(pairing, kept={"events": "true"})  # it last ran under 0.4.0, which ran the events
         self._has_begun = not self._is_new and (self.is_written or has_run or any(its.copy for its in marks.values()))
         self._has_old_record = self._is_new and leader.read_set_record(pairing.server) is not None
         self._services, self._unmarks = self._find_services(), handover.make_mark_patches(given_back=False)
@@ -213,8 +215,12 @@ class Replication:
         if self.is_written:
             return []
         if self.is_return:
-            is_known = self.pairing.kept or any(each.params for each in self._marks.values())
-            return [] if is_known else self.guess_server("the pair has no record of its settings")
+            if any(each.params for each in self._marks.values()):
+                return []
+            return self.guess_server("the pair has no record of its settings") or [
+                "the claims have no record of the pair's last parameters, so it gets those that `replicate` gave it. "
+                "Set again any that you have changed since"
+            ]
         diagnosis = self._leader.diagnose(self.after.text)
         self._refuse_obstacles(diagnosis, is_prepared=False)
         kept = next((each.params for each in diagnosis.servers if self.pairing.has_part(each.instance)), None)

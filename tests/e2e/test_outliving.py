@@ -1,15 +1,20 @@
 """From every state of a pair, the printed commands lead to a working pair and to a single server."""
 
+import os
 from contextlib import suppress
 from functools import partial
+from unittest.mock import patch
 
 import pytest
+import yaml
 from fixtures.back_end import IS_REAL
 from fixtures.mariadb_cluster import running
 from fixtures.outliving import COPY, FAILED_OVER, HEALTHY, ORIGINAL, PAIR, PODS_GONE, SINGLE, Story
+from fixtures.releases import ROOT, install_release
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
 from hamgr_sandbox.errors import SandboxError
 
+from hamgr import __version__
 from hamgr.kube.objects import uid_of
 
 pytestmark = [
@@ -21,6 +26,7 @@ GOALS = {  # by the store's fate. Goals share a cluster if the way to a later on
     "lost-to-pair": [(COPY, SINGLE), (COPY, PAIR), (ORIGINAL, PAIR)],
     "lost-to-single": [(ORIGINAL, SINGLE)],
 }
+RELEASES = {"0.4.0": "cfd6f970", "0.5.0": "04ad3852"}
 
 
 class Stage(ZonedCluster):
@@ -58,6 +64,35 @@ def test_printed_commands_reach_each_goal_with_every_acknowledged_row(tmp_path, 
         story.play(state, has_store, with_copy=any(namespace == COPY for namespace, _ in GOALS[store]))
         for namespace, goal in GOALS[store]:
             story.follow(goal, has_store, namespace)
+
+
+@pytest.mark.parametrize("state", [HEALTHY, PODS_GONE])
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_pair_of_an_earlier_release_comes_back_under_a_new_hamgr(tmp_path, monkeypatch, release, state):
+    site = str(install_release(RELEASES[release], tmp_path))
+    monkeypatch.setenv("HAMGR_OLD_RELEASE", site)
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "tests"))
+    stage = Stage(tmp_path / "sandbox", "ab", verb="", hamgrd_module="fixtures.switchable_daemon")
+
+    def run_old(*arguments):
+        with patch.dict(os.environ, PYTHONPATH=site, PYTHONSAFEPATH="1"):
+            stage.order(*arguments)
+
+    def read_parameters():
+        (clone, *_) = yaml.safe_load(stage.run("config", "show")[1])["resources"]
+        return {"events": True} | clone["of"]["members"][1]["params"]
+
+    with running(stage):
+        story = Story(stage, stage.password)
+        story.begin_under_release(run_old)
+        assert {node.version[:5] for node in stage.status().nodes} == {release}
+        parameters = read_parameters()
+        for node in stage.sandbox.node_names:  # for the next start of hamgrd
+            (stage.sandbox.layout.node(node) / "upgraded").touch()
+        story.play(state, has_store=False, with_copy=False)
+        story.follow(PAIR, has_store=False, namespace=ORIGINAL)
+        assert {node.version for node in stage.status().nodes} == {__version__}
+        assert read_parameters() == parameters
 
 
 def test_a_crashed_primarys_disk_serves_while_hamgr_is_down_and_the_next_leader_drops_the_set(tmp_path):

@@ -138,6 +138,17 @@ def test_a_pair_of_release_0_4_is_compared_although_no_primary_is_marked(is_mark
     assert read_marks(world.read(PVC, "data")).primary_claim == UNKNOWN_PRIMARY
 
 
+def test_a_pair_of_release_0_4_goes_on_running_its_events_and_is_warned_of_lost_parameters():
+    world = make_world(None)
+    for name in world.claims:
+        world.patch_merge(PVC.path(name, NAMESPACE), clear_marks())
+        world.patch_merge(PVC.path(name, NAMESPACE), {"metadata": {"annotations": {"hamgr.io/copy": "member"}}})
+    released = '{"claim": "data{instance-suffix}", "login": {}, "mode": "plain", "stem": "db"}'
+    world.read(DEPLOYMENT, "db")["metadata"]["annotations"]["hamgr.io/pair"] = released
+    assert "Set again any that you have changed" in world.run("replicate").stderr
+    assert "events: true" in world.revisions[-1]
+
+
 def test_a_pair_is_not_taken_back_without_its_last_primarys_claim():
     world = make_world(1)
     world.delete(PVC.path("data-1", NAMESPACE))
