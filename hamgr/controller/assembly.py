@@ -117,6 +117,7 @@ def assemble(
         store_delay_s=deps.store.delay_s,
         catalog=deps.catalog,
         read_occupancy=Occupancy if deps.cache is None else deps.cache.read_occupancy,
+        is_light=deps.store.config.in_kubernetes,
     )
     link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
     background.closing.callback(link.close)

@@ -42,6 +42,7 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.pods.auditor import Auditor, Ending
 from hamgr.controller.round.facts import FactGatherer
 from hamgr.controller.round.isolation import Isolations
+from hamgr.controller.round.joining_nodes import JoiningNodes
 from hamgr.controller.round.leaving_nodes import LeavingNodes
 from hamgr.controller.round.node_monitor import NodeMonitor
 from hamgr.controller.round.scheduling import Scheduling
@@ -109,6 +110,7 @@ class Leader:
         self.auditor = Auditor(parts, fences, self.node_monitor.shows_life, end_pod)
         self.held_fences = HeldFences(fences, parts.recorder)
         self.leaving_nodes = LeavingNodes(parts, fences)
+        self._joining_nodes = JoiningNodes(parts, disks)
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
         self._warming = Warming(parts, standbys, self._in_flight.end_parking)
         self._actions = TransitionActions(parts)
@@ -168,17 +170,26 @@ class Leader:
         if file.node_selector is None:
             return file
         records = self._cluster_state.records
-        return select_nodes(file, records, self._observations.take_inventory({*records.states, *records.memberships}))
+        inventory = self._observations.take_inventory({*records.states, *records.memberships})
+        return select_nodes(file, records, inventory, self._joining_nodes.invited)
+
+    def _apply_selection(self) -> bool:
+        """Return whether nodes have joined or left."""
+        before = self._cluster.file
+        if before is None or (file := self._select_nodes(before)) is before:
+            return False
+        self.catch_up()
+        self._cluster.apply(file)
+        self._configure_nodes(file)
+        changed = sorted(set(before.selected) ^ set(file.selected))
+        self._transitions.reschedule(f"nodes have joined or left: {', '.join(changed)}")
+        return True
 
     def _follow_node_set(self) -> None:
         """Take over the nodes that a file without a list selects now."""
-        before = self._cluster.file
-        if before is not None and (file := self._select_nodes(before)) is not before:
-            self.catch_up()
-            self._cluster.apply(file)
-            self._configure_nodes(file)
-            changed = sorted(set(before.selected) ^ set(file.selected))
-            self._transitions.reschedule(f"nodes have joined or left: {', '.join(changed)}")
+        self._apply_selection()
+        while self._joining_nodes.invite() and self._apply_selection():
+            pass
         if holders := self.leaving_nodes.follow_disks():
             assert self._cluster.file is not None
             self.catch_up()

@@ -57,6 +57,7 @@ class Parts:
     unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
     store_delay_s: Callable[[], float] = float  # as `Store.delay_s`
     unserving: Unserving = field(default_factory=Unserving)  # by `Failovers`
+    is_light: bool = False  # the profile in which most nodes run no hamgrd
 
     @property
     def protects_workloads(self) -> bool:

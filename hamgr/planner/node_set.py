@@ -9,7 +9,7 @@ standby like a node that leaves, and is forgotten with its last protected disk.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from hamgr.cluster.records import Records
@@ -32,12 +32,15 @@ def list_watched_only(records: Records) -> set[str]:
     return {node for node, attributes in records.attributes.items() if WATCHED_ONLY in attributes}
 
 
-def select_nodes(file: ClusterFile, records: Records, inventory: Inventory) -> ClusterFile:
-    """Return the file with its current nodes: the same object if it lists them, or if they have not changed."""
+def select_nodes(file: ClusterFile, records: Records, inventory: Inventory, invited: Iterable[str] = ()) -> ClusterFile:
+    """Return the file with its current nodes: the same object if it lists them, or if they have not changed.
+
+    invited: Ready nodes that join although they run no hamgrd.
+    """
     wanted, labels = file.node_selector, inventory.labels
     if wanted is None:
         return file
     alive = (inventory.members | inventory.ready).intersection(labels) if wanted.selector else inventory.members
     recorded = {*records.states, *records.memberships} - list_watched_only(records)
-    candidates = alive.union(recorded) - inventory.deleted
+    candidates = alive.union(recorded, invited) - inventory.deleted
     return file.with_nodes(name for name in candidates if name not in labels or wanted.matches(labels[name]))

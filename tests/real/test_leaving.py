@@ -2,6 +2,7 @@
 
 import re
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from functools import partial
 from itertools import pairwise
 
@@ -21,6 +22,7 @@ from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 SHOP = "shop"
+NOISE_S = 2.0  # four nodes share the processors, and a client repeats a lost connection attempt after a second
 MANIFEST = (EXAMPLES / "mariadb-deployment.yaml").read_text().replace("20Gi", "1Gi")
 MANIFEST = MANIFEST.replace("  accessModes:", f"  storageClassName: {ZONAL_CLASS}\n  accessModes:")
 
@@ -41,18 +43,30 @@ class Stage(ProtectedCluster):
         log(found[0].text)
         return found[0]
 
-    def drain(self, *nodes, at_once=False):
-        options = ("--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=120s")
-        with self.writing_rows("mariadb") as writer, ThreadPoolExecutor(len(nodes) if at_once else 1) as pool:
-            self.kubectl("cordon", *nodes)
+    @contextmanager
+    def measuring(self, what):
+        """Write during the body and until the pair is whole again, and note the longest pause."""
+        with self.writing_rows("mariadb") as writer:
             try:
-                list(pool.map(partial(self.kubectl, "drain", *options), nodes))
-            finally:
+                yield
+                self.await_pair()
+            except BaseException:
                 log(self.run_plugin("events", check=False))
-            assert set(nodes).isdisjoint(self.await_pair())
+                raise
         pauses = sorted(later.at - row.at for row, later in pairwise(writer.acknowledged()))
-        log(f"drain of {nodes}: the longest pauses were {', '.join(f'{each:.2f} s' for each in pauses[-3:])}")
-        assert pauses[-1] < 5
+        log(f"{what}: the longest pauses were {', '.join(f'{each:.2f} s' for each in pauses[-3:])}")
+        self.pause_s = pauses[-1]
+
+    def drain(self, *nodes, cordons_first=True, at_once=False):
+        """Replace these nodes by the two others."""
+        options = ("--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=90s")
+        self.kubectl("uncordon", *(set(self.sandbox.node_names) - set(nodes)))
+        with self.measuring(f"drain of {nodes}"), ThreadPoolExecutor(len(nodes) if at_once else 1) as pool:
+            if cordons_first:
+                self.kubectl("cordon", *nodes)
+            list(pool.map(partial(self.kubectl, "drain", *options), nodes))
+        assert set(nodes).isdisjoint(self.await_pair())
+        assert self.pause_s < self.switchover_s + NOISE_S
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +79,10 @@ def stage(tmp_path_factory):
         cluster.await_hamgr()
         cluster.until(lambda: Story(cluster, cluster.password).is_single(SHOP))
         cluster.run_plugin("replicate", "deployment/mariadb", "-n", SHOP, "--yes")
+        cluster.await_pair()
+        with cluster.measuring("switchover"):
+            cluster.run_plugin("switchover", "mariadb-set")
+        cluster.switchover_s = cluster.pause_s
         yield cluster
 
 
@@ -75,23 +93,31 @@ def reader(stage):
     return reader
 
 
-def test_a_cordoned_pool_is_drained_from_the_primarys_node_on(stage):
-    primary, replica = stage.await_pair()
-    stage.kubectl("cordon", replica, primary)
+def test_the_status_says_what_a_drain_without_a_new_node_waits_for(stage):
+    nodes = stage.await_pair()
+    stage.kubectl("cordon", *reversed(nodes))
     assert "needs such a node" in stage.await_finding("drain-waits").text
+    stage.kubectl("uncordon", *nodes)
+
+
+def test_a_cordoned_pool_is_drained_from_the_primarys_node_on_to_nodes_without_a_hamgrd(stage):
     stage.sandbox.add_node("n3")
     stage.sandbox.add_node("n4")
-    stage.drain(primary, replica)
+    stage.drain(*stage.await_pair())
+    assert stage.run_plugin("events").count("joins without a hamgrd") == 2
 
 
 def test_a_cordoned_pool_is_drained_from_the_replicas_node_on(stage):
-    stage.kubectl("uncordon", "n1", "n2")
     stage.drain(*reversed(stage.await_pair()))
+
+
+@pytest.mark.parametrize("order", [list, reversed], ids=["primary-first", "replica-first"])
+def test_one_node_after_the_other_is_cordoned_and_drained(stage, order):
+    stage.drain(*order(stage.await_pair()), cordons_first=False)
 
 
 def test_both_nodes_are_drained_at_once_with_the_manuals_budget(stage):
     stage.kubectl(*re.search("(?m)^kubectl (.* create pdb .*)", (ROOT / "docs/nodes.md").read_text())[1].split())
-    stage.kubectl("uncordon", "n3", "n4")
     stage.drain(*stage.await_pair(), at_once=True)
 
 

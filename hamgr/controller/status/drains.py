@@ -38,5 +38,5 @@ def _explain_wait(clone: str, replicas: Sequence[Peer], closed: Collection[str],
         return f"{first.instance} on {first.node} takes over once it is in sync ({state})"
     return (
         f"no replica runs on a node without a cordon. {some_of([peer.instance for peer in replicas])} needs such a "
-        f"node in its disk's zone, with a hamgrd or under `nodes` in the cluster file. See `hamgr why {clone}`"
+        f"node in its disk's zone that is in `hamgr list nodes`, or can join. See `hamgr why {clone}`"
     )

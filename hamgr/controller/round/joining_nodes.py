@@ -1,0 +1,42 @@
+"""Lets a node without a hamgrd join for a set, since the light profile's daemons may land elsewhere in a new pool."""
+
+from __future__ import annotations
+
+from hamgr.cluster.memo import Memo
+from hamgr.controller.disks.disks import Disks
+from hamgr.controller.parts import Parts
+from hamgr.planner.facts import Facts
+from hamgr.planner.new_nodes import find_new_nodes
+
+
+class JoiningNodes:
+    """Used by the control thread alone. invited: the chosen nodes, until they are on record."""
+
+    def __init__(self, parts: Parts, disks: Disks) -> None:
+        self._parts, self._disks = parts, disks
+        self._found = Memo[dict[str, list[str]]]()
+        self.invited: frozenset[str] = frozenset()
+
+    def invite(self) -> bool:
+        """Return whether a node was chosen. It is one at a time, because that may serve several instances."""
+        parts, disks, cluster = self._parts, self._disks, self._parts.cluster
+        if not (parts.is_light and cluster.file and cluster.file.admits_any_node and cluster.configured.unique):
+            self.invited = frozenset()
+            return False
+        index, workloads = parts.observations.read_nodes(), disks.describe_workloads()
+        self.invited = self.invited.difference(parts.cluster_state.records.memberships) & index.ready
+
+        def find() -> dict[str, list[str]]:
+            facts = Facts(index.facts, workloads, disks.describe_claims())
+            return find_new_nodes(cluster.configured, cluster.agents, facts, index.ready)
+
+        seen = cluster.configuration, index.facts, index.ready, workloads, disks.count_changes()
+        for instance, nodes in self._found.of(seen, find).items():
+            if real := list(filter(parts.observations.can_judge, nodes)):
+                occupancy = parts.read_occupancy()
+                node = max(real, key=lambda name: occupancy.count_free(name)["memory"])
+                self.invited |= {node}
+                text = f"node {node} joins without a hamgrd, because {instance} has no other node without a cordon"
+                parts.recorder.emit("node_invited", text, node=node)
+                return True
+        return False
