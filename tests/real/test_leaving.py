@@ -51,7 +51,7 @@ class Stage(ProtectedCluster):
                 yield
                 self.await_pair()
             except BaseException:
-                log(self.run_plugin("events", check=False))
+                log(self.run_plugin("events", "--since=3m", check=False))
                 raise
         pauses = sorted(later.at - row.at for row, later in pairwise(writer.acknowledged()))
         log(f"{what}: the longest pauses were {', '.join(f'{each:.2f} s' for each in pauses[-3:])}")
@@ -104,7 +104,7 @@ def test_a_cordoned_pool_is_drained_from_the_primarys_node_on_to_nodes_without_a
     stage.sandbox.add_node("n3")
     stage.sandbox.add_node("n4")
     stage.drain(*stage.await_pair())
-    assert stage.run_plugin("events").count("joins without a hamgrd") == 2
+    assert stage.run_plugin("events", "--since=1h").count("joins without a hamgrd") == 2
 
 
 def test_a_cordoned_pool_is_drained_from_the_replicas_node_on(stage):
