@@ -1,6 +1,7 @@
 """A pair loses its nodes, its namespace and hamgr, in this order. PYTEST_ARGS=-s prints the pauses."""
 
 import re
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
@@ -42,6 +43,9 @@ class Stage(ProtectedCluster):
         self.until(lambda: found.extend(each for each in self.status().findings if each.code == code) or found)
         log(found[0].text)
         return found[0]
+
+    def rehearse_upgrade(self):
+        return self.helm("upgrade", SYSTEM, "hamgr", str(ROOT / "config/chart"), "--reuse-values", "--dry-run=server")
 
     @contextmanager
     def measuring(self, what):
@@ -140,17 +144,21 @@ def test_the_printed_command_ends_a_deleted_namespace_with_a_pair_and_an_adopted
     assert finding.severity == "critical"
     with pytest.raises(SandboxError, match=f"release --all -n {SHOP}"):
         stage.run_plugin("release", "--all", "--yes")
-    log(stage.run_plugin("status", check=False))
+    assert f"namespace: {SHOP}" not in stage.rehearse_upgrade()
+    volume = stage.kubectl("get", "-n", SHOP, "pvc/mariadb-data", "--output=jsonpath={.spec.volumeName}")
+    (retain,) = re.findall(f"`kubectl (patch pv {volume} .*)`", stage.run_plugin("status", check=False))
+    stage.kubectl(*shlex.split(retain))
     log(stage.run_plugin(*re.search("`hamgr (.*)`", finding.text)[1].split(), "--yes", "--timeout=60s"))
     stage.until(lambda: SHOP not in stage.kubectl("get", "namespaces"))
     stage.until(lambda: not any(SHOP in each.text for each in stage.status().findings))
+    stage.until(lambda: stage.kubectl("get", "pv", "--output=name").split() == [f"persistentvolume/{volume}"])
     assert not stage.status().fencing
     assert SHOP not in stage.run_plugin("config", "show")
 
 
 def test_hamgr_can_be_upgraded_and_uninstalled_without_that_namespace(stage, reader):
     """A dry run, so that the uninstall still finds the deleted namespace in the release."""
-    output = stage.helm("upgrade", SYSTEM, "hamgr", str(ROOT / "config/chart"), "--reuse-values", "--dry-run=server")
+    output = stage.rehearse_upgrade()
     assert f"namespaces lists {SHOP}, which is deleted" in output
     assert f"namespace: {SHOP}" not in output
     reader.run(ROOT / "README.md", "helm uninstall")
