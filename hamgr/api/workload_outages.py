@@ -69,7 +69,9 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
     is_bound &= not any(each.data.get("unasked") for each in own[1:])  # it may have hung before its deletion
     is_bound = is_bound and bool(up.data.get("probed", True))  # without a probe, a pod is ready before it serves
     until = max(up.data.get("unanswered_since", seconds(up.at)), noticed)  # the later failures may be hamgr's alone
-    until = max(up.data.get("until", until), since)  # it ended while no leader was watching
+    if "until" in up.data:  # no leader saw it end, and the pod may have been Ready on a node that was cut off
+        until, is_bound = up.data["until"], False
+    until = max(until, since)
     excess_s = seconds(up.at) - until
     for owner in sorted(spent, key=lambda each: each == "application")[::-1]:
         cut_s = max(min(excess_s, spent[owner]), 0.0)

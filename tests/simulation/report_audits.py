@@ -71,8 +71,14 @@ class Reports:
                 yield f"{UNRECORDED}: {fact}"
             return
         own = [(span, is_upper_bound) for span, is_upper_bound in spans if _overlap_s(span, near)]
-        if all(is_upper_bound for _, is_upper_bound in own) and sum(span.took_s for span, _ in own) < took_s - _EDGE_S:
+        said_s = sum(span.took_s for span, _ in own) + self._measure_hidden_s(downtime)
+        if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
+
+    def _measure_hidden_s(self, downtime):
+        """If the operator ends a pod before its fault has shown any sign, nothing tells that it had stopped serving."""
+        delays = (each.ended - downtime.began for each in self._workload.actions)
+        return max((each for each in delays if 0 < each < self._unseen_s), default=0.0)
 
     def _measure_known_down_s(self, at):
         """Return for how long hamgr could have known by then that the workload is down."""

@@ -46,9 +46,9 @@ class Writers:
     def judge(self, staying: Collection[str], fences: Collection[FenceRecord]) -> DataVerdict:
         """staying: the UIDs of the pods that still use the disks. fences: those of this outage that have a proof."""
         old = {uid: pod for uid, pod in self.pods.items() if uid not in staying}
-        for uid, pod in old.items():
-            if any(each.started_at and each.started_at < (pod.ended_at or 0) for each in self._list_successors(uid)):
-                return DataVerdict.OVERLAPPED
+        shared_s = max((self._measure_shared_s(uid, staying) for uid in old), default=-inf)
+        if shared_s >= 0:  # Kubernetes gives whole seconds, so equal times prove neither order
+            return DataVerdict.OVERLAPPED if shared_s else DataVerdict.UNPROVED
         unended = (uid for uid, pod in old.items() if pod.ended_at is None)
         if not all(any(self._covers(fence, uid) for fence in fences) for uid in unended):
             return DataVerdict.UNPROVED
@@ -56,6 +56,18 @@ class Writers:
         if "" in servers and not fences:
             return DataVerdict.UNPROVED
         return DataVerdict.KEPT if servers.issubset(staying) else DataVerdict.STOPPED
+
+    def _measure_shared_s(self, uid: str, staying: Collection[str]) -> float:
+        """Return how long before this pod's end another one had started beside it. An older pod may start later."""
+        pod = self.pods[uid]
+        if not (pod.ended_at and pod.slot):
+            return -inf
+        rivals = {
+            other: e for other, e in self.pods.items() if other != uid and (e.node, e.slot) == (pod.node, pod.slot)
+        }
+        last = (e for other, e in rivals.items() if other in staying or (e.ended_at or 0.0) >= pod.ended_at)
+        starts = (each.started_at for each in (*last, *self._list_successors(uid)))
+        return pod.ended_at - min(filter(None, starts), default=inf)
 
     def _list_successors(self, uid: str) -> list[Writer]:
         """Return the later pods on the same node, where nothing keeps two pods from mounting one disk."""

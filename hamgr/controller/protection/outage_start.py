@@ -10,7 +10,7 @@ from hamgr.controller.protection.sightings import Unanswered
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of
 from hamgr.kube.pod_events import PodEvent, parse_time
-from hamgr.kube.pods import has_ended, is_ready
+from hamgr.kube.pods import is_ready
 from hamgr.protection.servers import list_servers
 
 
@@ -70,7 +70,7 @@ def _list_signs(node: Obj | None, old: Obj | None, next_pods: Sequence[Obj]) -> 
         return
     if is_terminating(old):
         grace_s = int(old["metadata"].get("deletionGracePeriodSeconds") or 0)
-        is_final = not grace_s and has_ended(old)  # the kubelet's own deletion may overwrite the first one's time
-        yield old["metadata"]["deletionTimestamp"], grace_s, f"pod {name_of(old)} was deleted", not is_final
+        # A deletion without grace may overwrite an earlier one's time, and operators use it on pods that hang.
+        yield old["metadata"]["deletionTimestamp"], grace_s, f"pod {name_of(old)} was deleted", grace_s > 0
     if (ready := condition(old, "Ready")).get("status") == "False":
         yield ready.get("lastTransitionTime"), 0, f"pod {name_of(old)} became unready", False

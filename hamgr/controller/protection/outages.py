@@ -99,8 +99,8 @@ class Outages:
         if failures := [failure.since for pod in pods if (failure := sightings.unanswered.get(uid_of(pod)))]:
             return {"probed": False, "unanswered_since": max(failures)}
         has_answered = all(sightings.has_reached_run(pod) for pod in pods if name_server(pod) in sightings.reached)
-        ready_at = max(Run.of(pod).ready_at for pod in pods) + 1  # Kubernetes rounds down to whole seconds
-        was_unseen = (1 if failover.is_missed else failover.began) < ready_at < self._leads_since
+        ready_at = max(Run.of(pod).ready_at for pod in pods)  # Kubernetes rounds down to whole seconds
+        was_unseen = (1 if failover.is_missed else failover.began) < ready_at + 1 < self._leads_since
         return {"probed": has_answered and all(map(is_probed, pods))} | ({"until": ready_at} if was_unseen else {})
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
@@ -125,7 +125,7 @@ class Outages:
         ran = [pod for pod in known if node_of(pod) == source and has_run(pod) and not is_of_job(pod)]
         served = set(map(uid_of, self._watch.get_last_servers(workload.id).values()))
         old = [pod for pod in ran if is_ready(pod) and pod in workload.pods]
-        old = old or [pod for pod in ran if uid_of(pod) in served] or ran
+        old = old or [pod for pod in known if uid_of(pod) in served] or ran
         node = cache.get(NODE, source) or cache.last_seen(NODE, source)
         found = find_outage_start(node, old, users)
         if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):

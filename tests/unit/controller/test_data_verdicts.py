@@ -40,7 +40,9 @@ def test_a_later_fence_does_not_vouch_for_a_forced_deletion_on_its_node(world):
     assert serve(world, "db-3") == ("unproved", False)
 
 
-@pytest.mark.parametrize(("since_s", "expected"), [(0, ("stopped", True)), (2, ("overlapped", False))])
+@pytest.mark.parametrize(
+    ("since_s", "expected"), [(-1, ("stopped", True)), (0, ("unproved", False)), (2, ("overlapped", False))]
+)
 def test_a_clean_end_counts_only_before_the_next_start(world, since_s, expected):
     world.kube.change(POD, "db-1", metadata={"deletionTimestamp": text_of(world.time)})
     world.place_pod(2, "n3")
