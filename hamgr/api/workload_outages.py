@@ -8,6 +8,7 @@ from dataclasses import replace
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Outage, seconds, text_of
 
+_NOTICE_S = 3.0  # from a node's last answer until hamgr begins to wait for it
 _ATTACHER_WAITS = ("attacher_lost", "attacher_lease_released", "attacher_took_over")
 
 
@@ -35,8 +36,17 @@ def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
         elif event.code in WORKLOAD_EVENTS:
             running.get((event.resource, event.data.get("source")), []).append(event)
     attachers = [event for event in events if event.code in _ATTACHER_WAITS]
+    silences = [event for event in events if event.code == "node_awaited"]
     for own, (loss, awaited_at) in zip(outages, starts, strict=True):
-        yield _charge_attacher(_measure(own, loss, awaited_at), attachers)
+        outage = _charge_attacher(_measure(own, loss, awaited_at), attachers)
+        was_silent = loss is None and any(_began_during(outage, each) for each in silences if each.node == own[0].node)
+        yield replace(outage, served=False) if was_silent else outage
+
+
+def _began_during(outage: Outage, silence: Event) -> bool:
+    """A pod that is deleted while its node is silent has stopped serving before, even if the node returns in time."""
+    waited_s = seconds(outage.since) - seconds(silence.at)
+    return bool(-_NOTICE_S <= waited_s <= silence.data.get("wait_s", 0))
 
 
 def _charge_attacher(outage: Outage, events: Iterable[Event]) -> Outage:

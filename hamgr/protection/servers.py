@@ -102,8 +102,17 @@ def find_runtime_error(pod: Obj) -> str:
     return ""
 
 
+def list_main_containers(pod: Obj) -> list[Server]:
+    """Return the containers whose end interrupts the service: the servers, or all if none writes to a claim."""
+    if servers := list_servers(pod):
+        return servers
+    statuses = {each.get("name"): each for each in _list_statuses(pod)}
+    containers = listed_in(pod.get("spec") or {}, "containers")
+    return [Server(each, statuses.get(each["name"], {}), ()) for each in containers]
+
+
 def count_restarts(pod: Obj) -> int:
-    return sum(each.restarts for each in list_servers(pod))
+    return sum(each.restarts for each in list_main_containers(pod))
 
 
 def is_probed(pod: Obj) -> bool:

@@ -17,7 +17,7 @@ from simulation.stop_audits import audit_blows
 from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
-_SETTLE_S = 20
+_SETTLE_S, _REPORT_S = 20, 15
 _DELAY_S = 1.0, 12.0
 _WATCHED = (PODS, NODES, ATTACHMENTS, LEASES, "/secrets", "apps/deployments")
 _FAILOVER_S, _CLOUD_FAILOVER_S = 15, 40  # generous times of an ordinary failover
@@ -86,6 +86,8 @@ class SimulatedPlay(Play):
             cluster.sandbox.network.are_kubelet_ports_closed = True
         time.sleep(kernel.chance.uniform(0, 2))  # so that the fault meets the kubelets and daemons at other moments
         self._play()
+        ended_at = max((gap.ended for each in (*self._workloads, *self._others) for gap in each.downtimes), default=0)
+        cluster.within(_REPORT_S, lambda: cluster.statuses[-1][0] > ended_at)  # or an old status would pass for whole
         self._await_true_status()
         self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)
         self.found += audit_blows(self.witness.blows, schedule)

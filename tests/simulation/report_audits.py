@@ -67,13 +67,20 @@ class Reports:
         if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
             return
         if not any(_overlap_s(span, near) for span, _ in spans):
-            if took_s > 1:
+            if took_s > 1 and not self._has_warned_instead(downtime):
                 yield f"{UNRECORDED}: {fact}"
             return
         own = [(span, is_upper_bound) for span, is_upper_bound in spans if _overlap_s(span, near)]
         said_s = sum(span.took_s for span, _ in own) + self._measure_hidden_s(downtime)
         if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
+
+    def _has_warned_instead(self, downtime):
+        """hamgr does not connect to a pod without a disk, so it can only say that a Ready one may be down."""
+        found = (each for at, status in self._statuses if downtime.began < at < downtime.ended for each in status.found)
+        return not downtime.last.mounts and ("workload-unreachable", self._name) in {
+            (e.code, e.resource) for e in found
+        }
 
     def _measure_hidden_s(self, downtime):
         """If the operator ends a pod before its fault has shown any sign, nothing tells that it had stopped serving."""

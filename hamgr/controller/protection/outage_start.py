@@ -11,7 +11,7 @@ from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of
 from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import is_ready
-from hamgr.protection.servers import list_servers
+from hamgr.protection.servers import list_main_containers
 
 
 class OutageStart(NamedTuple):
@@ -45,8 +45,8 @@ def find_service_end(
 ) -> OutageStart | None:
     """For a pod on a live node. served: the same pod as it last served. ready_at: since when it had served."""
     name, signs = name_of(pod), [find_outage_start(None, [pod], ())]
-    began = {each.name: each.running_since for each in list_servers(served)}
-    for server in list_servers(pod):
+    began = {each.name: each.running_since for each in list_main_containers(served)}
+    for server in list_main_containers(pod):
         exits = ((server.status.get(key) or {}).get("terminated") or {} for key in ("state", "lastState"))
         since = ready_at or began.get(server.name) or 0.0
         ends = [at for each in exits if (at := parse_time(each.get("finishedAt"))) > since]

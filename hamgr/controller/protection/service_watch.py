@@ -10,12 +10,12 @@ import structlog
 
 from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._doubts import DOUBT_S, list_probe_events, report_doubts
 from hamgr.controller.protection._last_servers import LastServers, Run
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.failover import NO_CLAIM
 from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
-from hamgr.controller.protection.probe_watch import is_about_ready_run
 from hamgr.controller.protection.sightings import Sightings, name_run, name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
 from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
@@ -31,7 +31,6 @@ from hamgr.protection.workloads import Workload
 STEADY_S = 60.0  # a server that has run for so long was no part of a crash loop
 FIRST_START_S = 60.0  # a workload that was not seen serving is down after so long
 _DELETION_S = 0.5  # by then the watches show whether the workload was scaled down or deleted
-_DOUBT_S = 10.0  # by then a pod has been dialed, and a silent pod's node has been tested
 _FIRST_LOOK_S = 5.0  # of a new leader, at a pod's port and Events
 
 log = structlog.get_logger(__name__)
@@ -83,7 +82,7 @@ class ServiceWatch:
 
     def __init__(self, parts: Parts, catalog: Catalog, sightings: Sightings, ask_pods: Callable[[], None]) -> None:
         self._parts, self._catalog, self.sightings, self._ask_pods = parts, catalog, sightings, ask_pods
-        self._checked: tuple[object, ...] = (None,) * 4
+        self._checked: tuple[object, ...] = (None,) * 5
         self._sound: dict[str, Workload] = {}  # as they were when they last served
         self._troubled: list[Workload] = []
         self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
@@ -145,7 +144,7 @@ class ServiceWatch:
         sightings, now, uid = self.sightings, self._parts.now(), uid_of(pod)
         if failure := sightings.unanswered.get(uid):
             was_down = self._cut_off.get(uid) == name_run(pod) or uid in sightings.inherited
-            return bool(failure.excuse) or not (was_down or (now - failure.since < _DOUBT_S and not is_probed(pod)))
+            return bool(failure.excuse) or not (was_down or (now - failure.since < DOUBT_S and not is_probed(pod)))
         if now - sightings.inherited.get(uid, -inf) < _FIRST_LOOK_S:
             return False
         if name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
@@ -153,7 +152,7 @@ class ServiceWatch:
         if (run := name_run(pod)) not in self._undialed_at:
             self._undialed_at[run] = now
             self._ask_pods()
-        return now - self._undialed_at[run] >= _DOUBT_S
+        return now - self._undialed_at[run] >= DOUBT_S
 
     def list_wanted_claims(self, workload: Workload) -> set[str]:
         """Return the claims that should have a serving pod. Those of a pod that was scaled away need none."""
@@ -178,7 +177,7 @@ class ServiceWatch:
     def find_interruptions(self, dead_nodes: Collection[str]) -> list[Interruption]:
         """Return the outages on live nodes, including those that have begun and ended since the last call."""
         workloads, sightings = self._catalog.list_workloads(), self.sightings
-        seen = workloads, sightings.reached, sightings.unanswered, sightings.probe_events
+        seen = workloads, sightings.reached, sightings.unanswered, sightings.probe_events, sightings.pod_networks
         if any(now is not before for now, before in zip(seen, self._checked, strict=True)):
             self._checked, self._troubled = seen, self._select_changed(workloads)
         elif not self._troubled:
@@ -200,12 +199,13 @@ class ServiceWatch:
         for name in self._services.keys() - names:
             del self._services[name]
             self._sound.pop(name, None)
-        has_doubts = bool(self.sightings.unanswered or self.sightings.probe_events)
+        has_doubts = bool(self.sightings.unanswered or self.sightings.probe_events or self.sightings.pod_networks)
         return [w for w in workloads if self._sound.get(w.id) is not w or (has_doubts and self._is_doubted(w))]
 
     def _is_doubted(self, workload: Workload) -> bool:
-        sightings = self.sightings
-        return any(uid in sightings.unanswered or uid in sightings.probe_events for uid in map(uid_of, workload.pods))
+        sightings, uids = self.sightings, map(uid_of, workload.pods)
+        has_sign = any(uid in sightings.unanswered or uid in sightings.probe_events for uid in uids)
+        return has_sign or any(map(sightings.may_be_cut_off, workload.pods))
 
     def _check(
         self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
@@ -219,7 +219,7 @@ class ServiceWatch:
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
             else:
-                self.findings += self._report_doubts(workload, pod)
+                self.findings += report_doubts(workload, pod, self.sightings, now)
         known = self._services.get(workload.id, {})
         self._services[workload.id] = services = {claim: known[claim] for claim in wanted & known.keys()}
         is_sound = not self._is_doubted(workload)
@@ -337,14 +337,12 @@ class ServiceWatch:
         failure, ready_at = self.sightings.unanswered.get(uid_of(pod)), last.run.ready_at if last.run else None
         return find_service_end(last.pod, pod, self._find_kill(pod), failure, ready_at)
 
-    def _list_probe_events(self, pod: Obj) -> list[PodEvent]:
-        return [each for each in self.sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
-
     def _find_kill(self, pod: Obj) -> PodEvent | None:
         """A server that answers after the grace period was restarted, or its runtime never got the kill."""
         grace_s = max((each.measure_grace_s(pod) for each in list_servers(pod)), default=0)
         since = self.sightings.answered_at.get(uid_of(pod), 0.0) - grace_s - KILL_MARGIN_S
-        return next((e for e in self._list_probe_events(pod) if e.is_liveness_kill and e.last_at >= since), None)
+        events = list_probe_events(self.sightings, pod)
+        return next((each for each in events if each.is_liveness_kill and each.last_at >= since), None)
 
     def _explain_failure(self, pod: Obj) -> str:
         """Return why a Ready pod does not serve, or "". A failed connection counts only on a broken node."""
@@ -359,21 +357,3 @@ class ServiceWatch:
             return ""
         self._cut_off[uid_of(pod)] = name_run(pod)
         return f"pod {name_of(pod)} does not answer on port {failure.port}"
-
-    def _report_doubts(self, workload: Workload, pod: Obj) -> Iterator[Finding]:
-        name, node, failure = workload.id, node_of(pod), self.sightings.unanswered.get(uid_of(pod))
-        if failure is not None and self._parts.now() - failure.since >= _DOUBT_S:
-            why = failure.excuse or f"nothing shows that node {node} is broken, and a firewall may block only hamgr"
-            text = (
-                f"{name} may be down: pod {name_of(pod)} no longer answers hamgr on port {failure.port}. hamgr does "
-                f"not move it, because {why}. If clients do not reach it either, move it with "
-                f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
-            )
-            yield Finding("workload-unreachable", text, resource=name, node=node)
-        events = self._list_probe_events(pod)
-        if any(each.is_failure_of("Liveness") and "command timed out" in each.message for each in events):
-            text = (
-                f"{name} may be down: the liveness probe of pod {name_of(pod)} has recently timed out. Check the "
-                "server's load and its disk"
-            )
-            yield Finding("probe-timed-out", text, resource=name, node=node)

@@ -1,0 +1,45 @@
+"""Warns of a Ready pod that may be down. Such a warning is no outage, and moves nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from hamgr.api.status import Finding
+from hamgr.controller.protection.probe_watch import is_about_ready_run
+from hamgr.controller.protection.sightings import Sightings
+from hamgr.kube.objects import Obj, name_of, uid_of
+from hamgr.kube.pod_events import PodEvent
+from hamgr.kube.pods import node_of
+from hamgr.protection.workloads import Workload
+
+DOUBT_S = 10.0  # by then a pod has been dialed, and a silent pod's node has been tested
+
+
+def list_probe_events(sightings: Sightings, pod: Obj) -> list[PodEvent]:
+    return [each for each in sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
+
+
+def report_doubts(workload: Workload, pod: Obj, sightings: Sightings, now: float) -> Iterator[Finding]:
+    name, node, failure = workload.id, node_of(pod), sightings.unanswered.get(uid_of(pod))
+    if failure is not None and now - failure.since >= DOUBT_S:
+        why = failure.excuse or f"nothing shows that node {node} is broken, and a firewall may block only hamgr"
+        text = (
+            f"{name} may be down: pod {name_of(pod)} no longer answers hamgr on port {failure.port}. hamgr does "
+            f"not move it, because {why}. If clients do not reach it either, move it with "
+            f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
+        )
+        yield Finding("workload-unreachable", text, resource=name, node=node)
+    if sightings.may_be_cut_off(pod):
+        text = (
+            f"{name} may be down: hamgr's own pod on {node} is unreachable, while one on a third node answers. hamgr "
+            f"does not move pod {name_of(pod)}, because it has never connected to it. If clients do not reach it, "
+            f"run `kubectl drain {node} --ignore-daemonsets`"
+        )
+        yield Finding("workload-unreachable", text, resource=name, node=node)
+    events = list_probe_events(sightings, pod)
+    if any(each.is_failure_of("Liveness") and "command timed out" in each.message for each in events):
+        text = (
+            f"{name} may be down: the liveness probe of pod {name_of(pod)} has recently timed out. Check the "
+            "server's load and its disk"
+        )
+        yield Finding("probe-timed-out", text, resource=name, node=node)
