@@ -14,6 +14,7 @@ from simulation import kernel
 from simulation.model.api import ATTACHMENTS, PODS
 
 _PACE_S = 0.1
+_NEWS_S = 0.45  # until hamgr can know that a server works again: one heartbeat, and the requests that are on their way
 
 
 class Write(NamedTuple):
@@ -60,10 +61,11 @@ class WatchedWorkload(Workload):
         """The model has no data that this client could lose."""
 
     def _write(self):
-        last = None
+        last, since = None, {}
         while True:
             now, working = time.time(), [s for s in self._world.servers if s.app == self.name and s.is_working()]
-            for server in working:
+            since = {server: since.get(server, now) for server in working}
+            for server in (each for each in working if now - since[each] >= _NEWS_S):
                 server.worked_at = now
             working = list(filter(self._is_own, working))
             if any(map(self._is_ready, working)):

@@ -15,7 +15,7 @@ def find_node_fault(parts: Parts, sightings: Sightings, name: str, down_since: f
     if ready(node) is False and not parts.observations.is_recovering(name):
         text = f"node {name} is NotReady: {condition(node, 'Ready').get('message')}"
         return Fault(Cause.RUNTIME if runtime_trouble(node) else Cause.NODE, text, is_unready=True)
-    if sightings.pod_networks.get(name) is False:
+    if sightings.pod_networks.get(name) is False and not parts.observations.is_heard(name):  # the dial is seconds old
         return Fault(Cause.POD_NETWORK, f"hamgr's own pod on {name} is unreachable, while one on a third node answers")
     why = explain_bad_condition(node, since=down_since - SETTLE_S)
     return Fault(Cause.NODE, f"node {name} is sick: {why}") if why else None

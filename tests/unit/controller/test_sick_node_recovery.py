@@ -66,6 +66,14 @@ def bar(world, node):
     )
 
 
+def test_a_failed_dial_of_a_hamgrd_that_is_heard_again_moves_nothing(world):
+    cut_pod_network(world)
+    world.pass_time(29)
+    world.observations.is_heard = lambda _node: True
+    world.pass_time(5)
+    assert world.list_moves() == []
+
+
 def test_an_unready_pod_is_a_critical_finding_an_alert_and_an_incident(world):
     world.run_server(is_ready=False, restarts=1)
     world.pass_time(5)
