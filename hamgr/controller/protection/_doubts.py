@@ -32,7 +32,7 @@ def report_doubts(workload: Workload, pod: Obj, sightings: Sightings, now: float
     if sightings.may_be_cut_off(pod):
         text = (
             f"{name} may be down: hamgr's own pod on {node} is unreachable, while one on a third node answers. hamgr "
-            f"does not move pod {name_of(pod)}, because it has never connected to it. If clients do not reach it, "
+            f"does not move pod {name_of(pod)}, because it cannot test that pod. If clients do not reach it, "
             f"run `kubectl drain {node} --ignore-daemonsets`"
         )
         yield Finding("workload-unreachable", text, resource=name, node=node)

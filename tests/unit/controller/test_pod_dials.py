@@ -151,7 +151,7 @@ def test_a_pod_that_hamgr_has_never_reached_is_not_called_down(world):
     world.stored = {"default/data-db": "damaged"}
     world.lead()
     cut_pod_network(world)
-    assert (world.list_moves(), world.list_findings()) == ([], [])
+    assert (world.list_moves(), [each.code for each in world.list_findings()]) == ([], ["workload-unreachable"])
 
 
 def test_a_leader_that_reaches_no_third_node_only_warns(world):
@@ -237,7 +237,8 @@ def test_a_failed_connection_that_a_policy_may_explain_is_reported_for_ten_minut
     assert bool(world.dials.notices) == (policies is None)
     world.time += 600
     world.pass_time(10)
-    assert world.list_findings() == []
+    (finding,) = world.list_findings()
+    assert (words in finding.text, "hamgr's own pod on n3 is unreachable" in finding.text) == (False, True)
 
 
 def test_a_policy_that_has_admitted_hamgr_explains_no_later_failure(world):
