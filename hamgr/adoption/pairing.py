@@ -36,7 +36,8 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
 
 ANNOTATION_PAIR = "hamgr.io/pair"
-ANNOTATION_COPY, MEMBER = claim_marks.ANNOTATION_COPY, claim_marks.MEMBER  # for programs written for 0.4.0
+ANNOTATION_COPY = claim_marks.ANNOTATION_COPY  # both for programs written for 0.4.0
+MEMBER = claim_marks.MEMBER
 LABEL_MADE_FOR = claim_marks.LABEL_MADE_FOR
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits

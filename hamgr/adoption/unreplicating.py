@@ -75,11 +75,9 @@ class Unreplication:
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
         self._disk = pairing.make_disk_patch(workload, self.keep) if self._has_served else {}
         self._single = replace(handover, workload=workload.with_claim(self.kept))
-        self.damaged_tables, self._is_clean = "", False
-        self._adoption, self._is_adopted_again = (
-            None,
-            not self._ids and bool(find_application(self.before.file, workload)),
-        )
+        self.damaged_tables = ""
+        self._adoption, self._is_clean = None, False
+        self._is_adopted_again = not self._ids and bool(find_application(self.before.file, workload))
         if pairing.mode == ADOPTED:
             services = [each for each in workload.find_services(kube) if not is_headless(each)]
             self._adoption = Adoption(leader, self._single, self.after, services, login=pairing.login)

@@ -64,7 +64,8 @@ class AlertSender:
         """node: whose hamgrd this is. now: seconds since the epoch. look_again_s: how often a missing program is looked
         for. look_up_every_s: how often webhooks' names are looked up while nothing is sent; None: never."""
         self.cluster, self.node, self.directories, self.now = cluster, node, directories, now
-        self.look_again_s, self.look_up_every_s = look_again_s, look_up_every_s
+        self.look_again_s = look_again_s
+        self.look_up_every_s = look_up_every_s
         self.is_retrying = True
         self._closing = threading.Event()
         self.webhooks = Webhooks(self._closing)

@@ -29,8 +29,8 @@ class Code:
     only_cluster_wide: it leaves the answer at yes if the finding names a node.
     """
 
-    severity: str
-    answer: str
+    severity: str = WARNING
+    answer: str = YES
     remedy: str = ""
     hold: str = ""
     refuses: bool = False

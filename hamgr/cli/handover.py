@@ -13,12 +13,12 @@ from hamgr.adoption import handover
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.workload import AdoptionError, Workload
-from hamgr.cli import printed_steps
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
+from hamgr.cli.printed_steps import render_patches as render_patches
 from hamgr.cli.store_leader import StoreLeader
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.connection import find_namespace
@@ -28,7 +28,7 @@ from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
-UNDO_S, render_patches = handover.UNDO_S, printed_steps.render_patches  # for programs written for 0.4.0
+UNDO_S = handover.UNDO_S  # for programs written for 0.4.0, like render_patches
 
 
 def report(line: str) -> None:

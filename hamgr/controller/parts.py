@@ -49,13 +49,13 @@ class Parts:
     executors: Executors = field(default_factory=Executors)
     sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`
     catalog: Catalog | None = None  # of protected workloads
-    awaited: set[str] = field(default_factory=set)  # silent nodes that still have time to return; for any thread
     rehearsed: dict[str, tuple[Finding, ...]] = field(default_factory=dict)  # by `Rehearsals`; for any thread
     tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy
-    abandoned: list[Obj] = field(default_factory=list)  # by `DisklessPods`: deleted pods whose nodes are still dead
     unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
     store_delay_s: Callable[[], float] = float  # as `Store.delay_s`
+    awaited: set[str] = field(default_factory=set)  # silent nodes that still have time to return; for any thread
+    abandoned: list[Obj] = field(default_factory=list)  # by `DisklessPods`: deleted pods whose nodes are still dead
     unserving: Unserving = field(default_factory=Unserving)  # by `Failovers`
     is_light: bool = False  # the profile in which most nodes run no hamgrd
 

@@ -65,7 +65,6 @@ class FencerDeps:
     promise_stands: Callable[[Target], bool] = lambda _target: True
     unmounted: Callable[[str, str], bool] = lambda _node, _pv: False
     kubelet_lives: Callable[[str, float], bool] = lambda _node, _within_s: False
-    kubelet_answers: Callable[[str], bool] = lambda _node: False
     until_detached: Callable[[Iterable[str]], Callable[[float], object]] = lambda _attachments: time.sleep
     programs: Programs = field(default_factory=Programs)
     superseded_by: Callable[[str], str] = lambda _fence: ""
@@ -73,6 +72,7 @@ class FencerDeps:
     clock: Callable[[], float] = time.monotonic
     stopping: threading.Event = field(default_factory=threading.Event)
     machines: MachineFacts = field(default_factory=MachineFacts)
+    kubelet_answers: Callable[[str], bool] = lambda _node: False
 
 
 class Permit(Protocol):

@@ -111,7 +111,8 @@ class Cache:
         keeps: Callable[[Obj], bool] = lambda _obj: True,
     ) -> None:
         """keeps: which objects other than pods are of interest. One that was kept once is followed to its end."""
-        self.label_selector, self.keeps = label_selector, keeps
+        self.label_selector = label_selector
+        self.keeps = keeps
         self.census = Census()
         self._kube = kube
         self._clock = clock

@@ -1,67 +1,68 @@
-"""Every public name of the last release remains. Its source comes from this repository's history."""
+"""Every public name of the last two releases remains. Their source comes from this repository's history."""
 
-import ast
-import importlib
-import inspect
 import re
 import subprocess
 import sys
+from functools import cache
 
+import griffe
 import pytest
 import yaml
 from fixtures.releases import ROOT, list_json_fields, unpack_release
 
-pytestmark = pytest.mark.extended(reason="parses the whole release, and imports every module")
+pytestmark = pytest.mark.extended(reason="parses two whole releases")
 
-RELEASE = "cfd6f970"
+_INDIRECT_BASE = ("hamgr.controller.upkeep.attachers.AttacherReplacement", "CLASS_REMOVED_BASE")  # it is still a Chore
+ALLOWED = {
+    "04ad3852": {
+        _INDIRECT_BASE,
+        ("hamgr.controller.protection.pod_networks.PodNetworks.__init__", "PARAMETER_CHANGED_DEFAULT"),  # no port 9
+    },
+    "cfd6f970": {
+        _INDIRECT_BASE,
+        ("hamgr.cib.model.Alert.__init__", "PARAMETER_CHANGED_DEFAULT"),  # an upgrade step of 0.5.0
+        ("hamgr.fencer.topology.LevelConfig.__init__", "PARAMETER_CHANGED_DEFAULT"),  # the same 60 s, by name
+        # The order of their fields cannot serve both releases, so that of 0.5.0 stays.
+        ("hamgr.cluster.membership.NodeView.__init__", "PARAMETER_MOVED"),
+        ("hamgr.controller.parts.Parts.__init__", "PARAMETER_MOVED"),
+    },
+}
 PRINT_ROUTES = """
 from hamgr.web.server import application
 print(*(each.canonical for each in application(None, "").router.resources()))
 """
 
 
+@pytest.fixture(scope="module", params=ALLOWED)
+def release(request):
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def source(tmp_path_factory):
-    return unpack_release(RELEASE, tmp_path_factory.mktemp("release"))
+def source(release, tmp_path_factory):
+    return unpack_release(release, tmp_path_factory.mktemp("release"))
 
 
-def accepts_calls(function, released):
-    """Whether it takes the released arguments at their positions and by their names, and needs no further one."""
-    signature = inspect.signature(function)
-    positional = [each.arg for each in released.args]
-    required = positional[: len(positional) - len(released.defaults)]
-    keywords = dict(zip((each.arg for each in released.kwonlyargs), released.kw_defaults, strict=True))
-    try:
-        signature.bind(*released.posonlyargs, *required, **{name: 0 for name in keywords if not keywords[name]})
-        bound = signature.bind(*released.posonlyargs, *positional, **keywords)
-    except TypeError:
-        return False
-    return all(bound.arguments.get(name) == name for name in positional)
+@cache
+def load_package(folder):
+    return griffe.load(folder.name, search_paths=[folder.parent], try_relative_path=False, allow_inspection=False)
 
 
-def list_breaks(released, today, path):
-    for node in released.body:
-        if not isinstance(node, ast.FunctionDef | ast.ClassDef) or re.match(r"_(?!_init__)", node.name):
-            continue
-        name, member = f"{path}.{node.name}", getattr(today, node.name, None)
-        function = getattr(member, "__func__", member)
-        if member is None:
-            yield f"{name} is gone"
-        elif isinstance(node, ast.ClassDef):
-            yield from list_breaks(node, member, name)
-        elif inspect.isfunction(function) and not accepts_calls(function, node.args):
-            yield f"{name} no longer takes ({ast.unparse(node.args)})"
+def list_breaks(released, today):
+    breaks = griffe.find_breaking_changes(load_package(released), load_package(today))
+    return {(each.obj.path, each.kind.name) for each in breaks}
 
 
 @pytest.mark.parametrize("folder", ["hamgr", "agents/hamgr_agents", "sandbox/hamgr_sandbox"])
-def test_functions_classes_and_their_arguments_remain(source, folder):
-    package, breaks = source / folder, []
-    files = sorted(file for file in package.rglob("*.py") if file.stem != "__main__")
-    assert files
-    for file in files:
-        name = ".".join(file.relative_to(package.parent).with_suffix("").parts).removesuffix(".__init__")
-        breaks += list_breaks(ast.parse(file.read_text()), importlib.import_module(name), name)
-    assert breaks == []
+def test_functions_classes_and_their_arguments_remain(release, source, folder):
+    assert list_breaks(source / folder, ROOT / folder) - ALLOWED[release] == set()
+
+
+def test_a_field_that_is_inserted_into_a_dataclass_counts_as_a_break(tmp_path):
+    for version, fields in (("old", "a: int; b: int = 0"), ("new", "a: int; c: int = 0; b: int = 0")):
+        (package := tmp_path / version / "sample").mkdir(parents=True)
+        (package / "__init__.py").write_text(f"from dataclasses import dataclass\n@dataclass\nclass Row: {fields}\n")
+    assert list_breaks(tmp_path / "old/sample", tmp_path / "new/sample") == {("sample.Row.__init__", "PARAMETER_MOVED")}
 
 
 def list_chart_values(tree):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from hamgr.cib.model import Cib
 from hamgr.cluster.membership import UP
@@ -28,7 +28,7 @@ class LeaderView:
     daemons: DaemonFacts
     down: Collection[str]
     lent: Mapping[Source, Obj]
-    health: LevelHealth
+    health: LevelHealth = field(default_factory=LevelHealth)
     power_fence: Mapping[str, str] | None = None
 
     @classmethod

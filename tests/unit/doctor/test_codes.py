@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import hamgr
-from hamgr.api.codes import CODES, NOTICE, WARNING, YES, Code
+from hamgr.api.codes import CODES, NOTICE, YES
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 from hamgr.controller.pods.audit import Kind
@@ -27,6 +27,13 @@ def test_each_declared_code_is_used():
     assert [code for code in CODES if f'"{code}"' not in text] == []
 
 
+def test_each_code_states_its_severity_and_its_answer():
+    tree = ast.parse(Path(hamgr.__file__).with_name("api").joinpath("codes.py").read_text())
+    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Code"]
+    assert calls
+    assert [ast.unparse(call) for call in calls if len(call.args) < 2] == []
+
+
 def test_each_obstacle_ends_cluster_ok_and_has_a_remedy():
     obstacles = {name: code for name, code in CODES.items() if code.answer != YES}
     assert [name for name, code in obstacles.items() if code.severity == NOTICE or not code.remedy] == []
@@ -38,11 +45,6 @@ def test_during_a_failover_only_an_obstacle_to_leaving_the_lost_node_makes_the_a
     down = Finding("workload-down", "", resource=workload.id, node="n1")
     status = StatusDoc("test", findings=(down, Finding("no-second-node", "", resource=workload.id, node=node)))
     assert str(Verdicts(status).judge_workload(workload)) == verdict
-
-
-def test_a_code_cannot_be_declared_without_its_answer():
-    with pytest.raises(TypeError):
-        Code(WARNING)
 
 
 @pytest.mark.parametrize(
