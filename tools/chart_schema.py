@@ -9,7 +9,7 @@ worked are refused here. templates/_values.tpl warns of unknown keys, and applie
     x-exclusive             So is a map that has both of these keys, and an entry of a list that repeats an id.
     x-strict                Here and below, all of these are errors: the value has never worked, or ignoring it would
                             weaken fencing.
-    x-flag                  The text "false" counts as true, which gets a warning.
+    x-flag                  A value that says neither yes nor no gets a warning.
 
 With `--check` nothing is written, and exit code 1 says that a file is out of date.
 """

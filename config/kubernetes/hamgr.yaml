@@ -222,6 +222,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: hamgr
+  namespace: hamgr-system
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
@@ -245,7 +246,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: c8eae69fdd938d743870b2b52a07ec5b472096121f950207fe0bc975dde02dc1
+        checksum/settings: 215c01da1bbf94fc2b941b9e1279ee9e12c9a6d620c3b124f952891d70e6c1ac
     spec:
       serviceAccountName: hamgrd
       priorityClassName: hamgr-critical
@@ -350,6 +351,7 @@ apiVersion: v1
 kind: ResourceQuota
 metadata:
   name: hamgr
+  namespace: hamgr-system
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
@@ -597,6 +599,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: hamgr
+  namespace: hamgr-system
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr

@@ -104,7 +104,7 @@ def test_the_accounts_annotations_join_the_role_of_the_power_fence():
         ("{fencing: true, alerts: {enabled: true}, serviceAccount: own}", ["alerts", "fencing", "serviceAccount"]),
         ("{fencing: {enabled: false}, alerts: [mail, {id: a}]}", ["alerts[0]", "alerts[1]", "fencing.enabled"]),
         ("options: {fencing-enabled: false}", ["options.fencing-enabled"]),
-        ("networkPolicy: {enabled: 'false'}", ["networkPolicy.enabled"]),
+        ("networkPolicy: {enabled: maybe}", ["networkPolicy.enabled"]),
     ],
 )
 def test_values_that_have_no_effect_still_install_and_are_named(values, named):

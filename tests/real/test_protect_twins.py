@@ -100,7 +100,7 @@ def test_drain_needs_no_force(cluster):
     cluster.kubectl("cordon", *hosts)
     with replacing_both(cluster):
         for host in hosts:
-            cluster.kubectl("drain", host, "--ignore-daemonsets", "--delete-emptydir-data")
+            cluster.kubectl("drain", host, "--ignore-daemonsets")
             cluster.until(lambda: all(map(node_of, cluster.pods(""))))
             cluster.kubectl("uncordon", host)
             cluster.until(lambda: len(cluster.ready_pods()) == 6)

@@ -3,6 +3,16 @@
 {{ kindIs "float64" . | ternary (toJson .) (toString .) }}
 {{- end }}
 
+{{/* Non-empty if the value says yes. To a template, any text is true, so a quoted "no" would grant a right. */}}
+{{- define "hamgr.isOn" -}}
+{{ if has (toString . | trim | lower) (list "true" "yes" "y" "on" "1") }}true{{ end }}
+{{- end }}
+
+{{/* Non-empty if the value says no. A guard stays on unless it does. */}}
+{{- define "hamgr.isOff" -}}
+{{ if has (toString . | trim | lower) (list "false" "no" "n" "off" "0") }}true{{ end }}
+{{- end }}
+
 {{/*
 As JSON: `value`, the values without what is ignored; `warnings` about keys and shapes that the chart does not know; and
 `invalid`, what is wrong with each other ignored value, by its path. Fails for a mistake in an x-strict value.
@@ -35,8 +45,8 @@ to .notes and .invalid. No message shows a value, which may hold a token.
 {{- else if and $pattern (not (regexMatch $pattern (include "hamgr.text" .value))) }}
   {{- $problem = printf "must be %s" (get .schema "x-expected") }}
   {{- $isInvalid = true }}
-{{- else if and (get .schema "x-flag") (eq (toJson .value) `"false"`) }}
-  {{- $_ := set .notes (printf "%s is the text \"false\", which counts as true. Remove the quotes." .path) true }}
+{{- else if and (get .schema "x-flag") .value (not (or (include "hamgr.isOn" .value) (include "hamgr.isOff" .value))) }}
+  {{- $_ := set .notes (printf "%s must be true or false. As it is, it grants no right and removes no guard." .path) true }}
 {{- else if and (kindIs "map" .value) .schema.properties }}
   {{- range $key, $value := .value }}
     {{- $path := printf "%s.%s" $.path $key | trimPrefix "." }}

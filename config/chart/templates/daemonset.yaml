@@ -9,6 +9,7 @@ apiVersion: apps/v1
 kind: {{ if $light }}Deployment{{ else }}DaemonSet{{ end }}
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 spec:
   selector:
@@ -80,7 +81,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        {{- if and .Values.lookAtDisks (not $light) }}
+        {{- if and (include "hamgr.isOn" .Values.lookAtDisks) (not $light) }}
         # The kubelet's directories are root's, with mode 0750.
         supplementalGroups: [0]
         {{- end }}
@@ -98,6 +99,11 @@ spec:
               value: {{ .Release.Name | quote }}
             - name: HAMGR_CONFIG
               value: /etc/hamgr/hamgrd.yaml
+            {{- if $light }}
+            # Not an emptyDir, for which `kubectl drain` would refuse to evict this pod.
+            - name: TMPDIR
+              value: /dev/shm
+            {{- end }}
           ports:
             - {name: metrics, containerPort: {{ .Values.metricsPort }}}
           # A loop that hangs is ended; another node leads by then.
@@ -124,12 +130,12 @@ spec:
             - {name: settings, mountPath: /etc/hamgr, readOnly: true}
             {{- if not $light }}
             - {name: kubelet, mountPath: /var/lib/kubelet, readOnly: true, mountPropagation: HostToContainer}
-            {{- end }}
             - {name: tmp, mountPath: /tmp}
+            {{- end }}
             {{- if eq (include "hamgr.powerFence" .) "secret" }}
             - {name: power-fence, mountPath: /etc/hamgr-power-fence, readOnly: true}
             {{- end }}
-            {{- if and .Values.nodeBootId (not $light) }}
+            {{- if and (include "hamgr.isOn" .Values.nodeBootId) (not $light) }}
             - {name: boot-id, mountPath: /node/boot_id, readOnly: true}
             {{- end }}
       volumes:
@@ -140,15 +146,15 @@ spec:
         {{- if not $light }}
         - name: kubelet
           hostPath: {path: /var/lib/kubelet, type: Directory}
-        {{- end }}
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 64Mi}
+        {{- end }}
         {{- if eq (include "hamgr.powerFence" .) "secret" }}
         # Optional: without the Secret, hamgrd still fails over, and its status says what is missing.
         - name: power-fence
           secret: {secretName: {{ trimPrefix "secret/" .Values.powerFence | quote }}, optional: true, defaultMode: 0440}
         {{- end }}
-        {{- if and .Values.nodeBootId (not $light) }}
+        {{- if and (include "hamgr.isOn" .Values.nodeBootId) (not $light) }}
         - name: boot-id
           hostPath: {path: /proc/sys/kernel/random/boot_id, type: File}
         {{- end }}

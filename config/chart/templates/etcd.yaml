@@ -13,7 +13,7 @@
 {{- range dig "status" "conditions" list $last }}{{ if eq .type "Ready" }}{{ $isLastReady = eq .status "True" }}{{ end }}{{ end }}
 {{- $isChanged := ne (dig "metadata" "annotations" "checksum/pod" "" .) (sha256sum $pod) }}
 {{- $ready := int (dig "status" "readyReplicas" 0 .) }}
-{{- if and $isChanged $isLastReady (lt $ready $members) (not $.Values.etcd.upgradeWhileDegraded) }}
+{{- if and $isChanged $isLastReady (lt $ready $members) (not (include "hamgr.isOn" $.Values.etcd.upgradeWhileDegraded)) }}
 {{- fail (printf "this upgrade restarts etcd, but only %d of %d members are ready: repair that first, or accept a loss of quorum with etcd.upgradeWhileDegraded=true" $ready $members) }}
 {{- end }}
 {{- end }}
@@ -26,6 +26,7 @@ kind: Secret
 type: kubernetes.io/tls
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 data:
   {{- if $secret }}
@@ -49,6 +50,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 spec:
   clusterIP: None
@@ -63,6 +65,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1                # a drain waits for its turn: without a quorum nothing fails over
@@ -74,6 +77,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations:
     checksum/pod: {{ sha256sum $pod }}

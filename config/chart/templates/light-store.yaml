@@ -11,6 +11,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $store }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
@@ -21,6 +22,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: hamgrd-create-store
+  namespace: {{ $.Release.Namespace }}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $store }}], verbs: [create]}
 ---
@@ -28,6 +30,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: hamgrd-create-store
+  namespace: {{ $.Release.Namespace }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hamgrd-create-store}
 subjects:
   - {kind: ServiceAccount, name: hamgrd, namespace: {{ .Release.Namespace }}}
@@ -37,6 +40,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: hamgr-operator
+  namespace: {{ $.Release.Namespace }}
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $store }}], verbs: [get, list, watch, patch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [hamgr-cluster-files], verbs: [get, patch]}
@@ -46,6 +50,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: hamgrd-store
+  namespace: {{ $.Release.Namespace }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hamgr-operator}
 subjects:
   - {kind: ServiceAccount, name: hamgrd, namespace: {{ .Release.Namespace }}}

@@ -1,8 +1,8 @@
-{{- $readsSecrets := ne (toString .Values.readSecrets) "false" }}
+{{- $readsSecrets := or (kindIs "invalid" .Values.readSecrets) (include "hamgr.isOn" .Values.readSecrets | empty | not) }}
 {{- if not (kindIs "bool" (.Values.protectOnly | default false)) }}
 {{- fail "protectOnly must be true or false, without quotes" }}
 {{- else if .Values.protectOnly }}
-{{- if .Values.snapshots }}{{ fail "snapshots are for adopted databases and sets: set snapshots=false or protectOnly=false" }}{{ end }}
+{{- if include "hamgr.isOn" .Values.snapshots }}{{ fail "snapshots are for adopted databases and sets: set snapshots=false or protectOnly=false" }}{{ end }}
 {{- range $namespace := .Values.namespaces }}
 {{- range (lookup "v1" "Pod" $namespace "").items }}
 {{- if eq (dig "metadata" "labels" "hamgr.io/cluster" "" .) (toString $.Values.cluster) }}

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: ResourceQuota
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 spec:
   scopeSelector:

@@ -1,4 +1,4 @@
-{{- if .Values.protectAllNamespaces }}
+{{- if include "hamgr.isOn" .Values.protectAllNamespaces }}
 # Enough to fence protected pods. hamgrd can create no pod and read no Secret outside `namespaces`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

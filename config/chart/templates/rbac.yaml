@@ -1,7 +1,7 @@
 {{ include "hamgr.manifests" (list . "files/rbac.yaml") | list . | include "hamgr.withCloudRole" }}
-{{- if .Values.snapshots }}
+{{- if include "hamgr.isOn" .Values.snapshots }}
 {{ include "hamgr.manifests" (list . "files/rbac-snapshots.yaml") }}
 {{- end }}
-{{- if or .Values.replaceAttacher (eq (toString .Values.replaceDns) "true") }}
+{{- if or (include "hamgr.isOn" .Values.replaceAttacher) (include "hamgr.isOn" .Values.replaceDns) }}
 {{ include "hamgr.manifests" (list . "files/rbac-attacher.yaml") }}
 {{- end }}

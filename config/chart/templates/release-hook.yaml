@@ -9,6 +9,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   annotations: {{- toYaml $hook | nindent 4 }}
 ---
 # To find the workloads and see their disks detached, if hamgr itself is down.
@@ -64,6 +65,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "1"

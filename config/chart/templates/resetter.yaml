@@ -6,6 +6,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ .Release.Name }}-resetter
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
     app.kubernetes.io/component: resetter
 spec:
@@ -59,6 +60,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: hamgr-resetter
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 {{- range $name := list "hamgr-reset-orders" "hamgr-reset-reports" }}
 ---
@@ -66,6 +68,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" $ | nindent 4 }}
 {{- end }}
 ---
@@ -73,6 +76,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: hamgr-resetter
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-reset-orders], verbs: [get, watch]}
@@ -82,6 +86,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: hamgrd-resets
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-reset-orders, hamgr-reset-reports], verbs: [get, patch]}
@@ -91,6 +96,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $role }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" $ | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $role }}}
 subjects:

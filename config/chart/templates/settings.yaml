@@ -13,14 +13,14 @@
 {{- else }}
 {{- $endpoints := include "hamgr.etcdEndpoints" . | fromYamlArray }}
 {{- $_ := set $own "etcd" (dict "endpoints" $endpoints "ca" "etcd/ca.crt" "cert" "etcd/tls.crt" "key" "etcd/tls.key") }}
-{{- if .Values.nodeBootId }}{{ $_ := set $own "boot-id-file" "/node/boot_id" }}{{ end }}
+{{- if include "hamgr.isOn" .Values.nodeBootId }}{{ $_ := set $own "boot-id-file" "/node/boot_id" }}{{ end }}
 {{- end }}
 {{- with include "hamgr.powerFence" . }}
 {{- $params := ternary (dict "credentials_path" "/etc/hamgr-power-fence") dict (eq . "secret") }}
 {{- $_ := set $own "power-fence" (dict "enabled" true "params" $params) }}
 {{- end }}
 {{- if .Values.resetConnections }}{{ $_ := set $own "reset-connections" true }}{{ end }}
-{{- if eq (toString .Values.replaceDns) "true" }}{{ $_ := set $own "replace-dns" true }}{{ end }}
+{{- if include "hamgr.isOn" .Values.replaceDns }}{{ $_ := set $own "replace-dns" true }}{{ end }}
 {{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
 {{- $settings := mergeOverwrite $own ($values.settings | default dict) }}
 {{- if and (or $values.caSecret $values.alertPrograms) (kindIs "slice" (dig "alerts" "directories" "" $settings)) }}
@@ -30,6 +30,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}
+  namespace: {{ $.Release.Namespace }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 data:
   hamgrd.yaml: |
