@@ -21,6 +21,11 @@ from hamgr.cli.kubectl_words import translate_words
 from hamgr.cli.verbs import ELSEWHERE, SANDBOX_SUMMARY, SIMULATE_SUMMARY, TASKS, VERBS
 
 _COLLECT_AFTER = 50_000  # new objects: many commands import as many as that only when they run
+_SHOWS_ALL = "hamgr.shows_all"
+_EXIT_CODES = (
+    "0 done, 1 failed, 64 wrong usage, 66 file missing, 68 no such node, 69 unreachable or refused, 77 not permitted, "
+    "78 wrong configuration, 105 no such object, 124 no answer in time."
+)
 NEEDS_WSL = "this command runs on Linux and macOS. On Windows, install it and kubectl in WSL, and run it there"
 _NO_SANDBOX = (
     "the sandbox is not installed here: it is the package hamgr-sandbox in hamgr's source tree; run `make setup` in a "
@@ -72,8 +77,14 @@ class LazyGroup(click.Group):
         for task, names in TASKS.items():
             with formatter.section(task):
                 formatter.write_dl([(name, summaries.pop(name)) for name in names.split()])
+            if not ctx.meta.get(_SHOWS_ALL):
+                formatter.write_paragraph()
+                formatter.write_text("`hamgr --help-all` lists the other commands and the exit codes.")
+                return
         with formatter.section("Other commands"):
             formatter.write_dl(sorted(summaries.items()))
+        with formatter.section("Exit codes"):
+            formatter.write_text(_EXIT_CODES)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -94,7 +105,7 @@ def _instead(name: str, known: Sequence[str]) -> str:
     if name in ELSEWHERE:
         return f": it is `hamgr {ELSEWHERE[name]}` here (docs/migration.md has the others)"
     near = get_close_matches(name, known, n=1)
-    return f" (did you mean '{near[0]}'?)" if near else ": `hamgr --help` lists them"
+    return f" (did you mean '{near[0]}'?)" if near else ": `hamgr --help-all` lists them"
 
 
 def _sandbox() -> click.Command:
@@ -108,6 +119,13 @@ def _sandbox() -> click.Command:
     raise CommandError(_NO_SANDBOX, Exit.UNAVAILABLE)
 
 
+def _show_all(ctx: click.Context, _option: click.Parameter, is_given: bool) -> None:
+    if is_given and not ctx.resilient_parsing:
+        ctx.meta[_SHOWS_ALL] = True
+        click.echo(ctx.get_help())
+        ctx.exit()
+
+
 @click.command(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.option(
     "--config",
@@ -115,15 +133,15 @@ def _sandbox() -> click.Command:
     type=click.Path(path_type=Path, readable=False),  # whoever reads it tells what is wrong, and with which code
     help=f"hamgrd's settings file, for how to reach etcd  [default: ${ENV_CONFIG} or /etc/hamgr/hamgrd.yaml]",
 )
+@click.option(
+    "--help-all", is_flag=True, is_eager=True, expose_value=False, callback=_show_all, help="List all commands."
+)
 @click.version_option(__version__, prog_name="hamgr")
 @click.pass_context
 def hamgr(ctx: click.Context, config: Path | None) -> None:
     """Keep single-instance applications running on Kubernetes, one writer at a time.
 
     Start with `hamgr doctor`, then `hamgr protect deployment/NAME` and `hamgr status`.
-
-    Exit codes: 0 done, 1 failed, 64 wrong usage, 66 file missing, 68 no such node, 69 unreachable or refused,
-    77 not permitted, 78 wrong configuration, 105 no such object, 124 no answer in time.
     """
     ctx.obj = ctx.obj or resolve(config)
 

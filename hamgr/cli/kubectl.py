@@ -55,7 +55,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         given, rest = parted(list(sys.argv[1:] if argv is None else argv))
     except ValueError as error:
         return complain(str(error), Exit.USAGE)
-    if rest[:1] in ([], ["--help"], ["-h"]):
+    if rest[:1] in ([], ["--help"], ["-h"], ["--help-all"]):
         print(_HELP)
     config = KubeConfig(Path(given["kubeconfig"]) if "kubeconfig" in given else None, given.get("context", ""))
     if asked := given.pop("namespace", ""):

@@ -91,6 +91,14 @@ def _report(output: str, text: str, **document: object) -> int:
     return Exit.OK
 
 
+def _render_problems(diagnosis: Diagnosis) -> str:
+    """Show the checks that have found something, and only count the others."""
+    found = tuple(each for each in diagnosis.checks if each.findings)
+    skipped = sum(bool(each.skipped) for each in diagnosis.checks if not each.findings)
+    counts = f"Checks passed: {len(diagnosis.checks) - len(found) - skipped}; skipped: {skipped}."
+    return f"{render_diagnosis(Diagnosis(found))}\n{counts} `hamgr doctor` lists them.".lstrip()
+
+
 def _await_status(store: Store, is_shown: Callable[[StatusDoc], bool]) -> bool:
     """Wait until the next command would see the change. Return False if the leader has not published it in time."""
     deadline = time.monotonic() + _NOTICE_S
@@ -183,7 +191,7 @@ def protect(
             diagnosis = ask_through(store, order, DIAGNOSIS_S)
             if own := rehearse_as_caller(where, diagnosis.findings):
                 diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(own))))
-        click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
+        click.echo(f"{_render_problems(diagnosis)}\n", err=True)
         if not diagnosis.passed:
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                 click.echo(f"{script}\n", err=True)

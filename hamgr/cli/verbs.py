@@ -15,7 +15,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "release": ("hamgr.cli.release", "release", "Give a workload back to Kubernetes."),
     "replicate": ("hamgr.cli.replicate", "replicate", "Turn a single MariaDB into a pair across two zones."),
     "unreplicate": ("hamgr.cli.unreplicate", "unreplicate", "Turn such a pair back into a single database."),
-    "use-disk": ("hamgr.cli.use_disk", "use_disk", "Let a single server start on a stale disk, after a disaster."),
+    "use-disk": ("hamgr.cli.use_disk", "use_disk", "Start a single server on one disk of a pair."),
     "post-render": ("hamgr.cli.post_render", "post_render", "Keep a pair through a Helm upgrade."),
     "doctor": ("hamgr.cli.doctor", "doctor", "Check whether a failover would work."),
     "setup": ("hamgr.cli.setup", "setup", "Write the settings and credentials of a systemd install."),
@@ -64,15 +64,17 @@ SANDBOX_SUMMARY = "Run an embedded cluster on this machine."
 SIMULATE_SUMMARY = "Show what the cluster would do, from a file or live."
 
 TASKS = {
-    "Protect workloads": "protect status why list doctor drill incident events fence unprotect web report",
+    "Protect workloads": (
+        "doctor protect status why list drill incident events fence maintenance alert web report unprotect version"
+    ),
     "Run resources from a cluster file": "adopt release replicate unreplicate apply verify config set import simulate",
     "Inspect resources": "locate show constraints options overrides agents wait",
     "Control resources": "move switchover restart enable disable ban clear manage unmanage ticket",
-    "Maintain nodes": "advise drain standby unstandby maintenance attribute",
+    "Maintain nodes": "advise drain standby unstandby attribute",
     "Recover": "cleanup refresh failcount reseed use-disk forget-set unfence untaint",
-    "Install, test and debug": "version setup alert post-render sandbox trace debug",
+    "Install, test and debug": "setup post-render sandbox trace debug",
 }
-"""The sections of `hamgr --help`. Verbs that are not named here come last."""
+"""The sections of `hamgr --help-all`; `--help` has the first. Verbs that are not named here come last."""
 
 ELSEWHERE = {
     "constraint": "constraints",
@@ -85,7 +87,7 @@ ELSEWHERE = {
     "crm_ticket": "ticket",
     "crm_verify": "verify",
     "describe": "show",
-    "failover": "switchover SET` or `hamgr move RESOURCE NODE --once",
+    "failover": "fence POD`, `switchover SET` or `hamgr move RESOURCE NODE --once",
     "get": "list",
     "logs": "events",
     "node": "list nodes",

@@ -26,7 +26,7 @@ def no_cluster(monkeypatch, tmp_path):
 
 
 def test_the_overview_names_every_verb(capsys):
-    assert main(["--help"]) == 0
+    assert main(["--help-all"]) == 0
     shown = capsys.readouterr().out
     assert all(f"\n  {verb} " in shown for verb in [*VERBS, *ORDERS, "simulate"])
 
@@ -255,8 +255,9 @@ sys.exit(main(["simulate", "x.xml"]))
     assert (done.returncode, done.stdout) == (7, "simulated ['x.xml'] False\n")
 
 
-def test_help_begins_with_the_dozen_commands_for_protected_workloads(capsys):
+def test_help_fits_one_screen_with_the_commands_for_protected_workloads(capsys):
     assert main(["--help"]) == 0
-    first = capsys.readouterr().out.partition("Show this message and exit.\n\n")[2].partition("\n\n")[0].splitlines()
-    assert [line.split()[0] for line in first[1:4]] == ["protect", "status", "why"]
-    assert (first[0], len(first[1:])) == ("Protect workloads:", 12)
+    shown = capsys.readouterr().out
+    verbs, _, rest = shown.partition("Protect workloads:\n")[2].partition("\n\n")
+    assert [line.split()[0] for line in verbs.splitlines()][:3] == ["doctor", "protect", "status"]
+    assert (len(verbs.splitlines()), len(shown.splitlines()) <= 40, "--help-all" in rest) == (15, True, True)

@@ -16,7 +16,7 @@ TABLE = (
     ("stats", USAGE, "there is no command 'stats' (did you mean 'status'?)"),
     ("mvoe db n1", USAGE, "there is no command 'mvoe' (did you mean 'move'?)"),
     ("restrat db", USAGE, "there is no command 'restrat' (did you mean 'restart'?)"),
-    ("xyzzy", USAGE, "there is no command 'xyzzy': `hamgr --help` lists them"),
+    ("xyzzy", USAGE, "there is no command 'xyzzy': `hamgr --help-all` lists them"),
     ("crm_mon -1", USAGE, "there is no command 'crm_mon': it is `hamgr status` here"),
     ("stonith history", USAGE, "there is no command 'stonith': it is `hamgr fence` here"),
     ("get pods", USAGE, "there is no command 'get': it is `hamgr list` here"),

@@ -213,6 +213,7 @@ def test_the_remedy_for_a_namespace_names_the_release_and_keeps_the_other_namesp
 def test_before_the_install_protect_works_only_as_a_dry_run(world, run):
     code, patch, checks = run(f"protect {DB} --dry-run")
     assert (code, "hamgr.io/protect" in patch, "hamgr is not installed" in checks) == (0, True, True)
+    assert ("\nok " in checks, "Checks passed: " in checks) == (False, True)
     assert run(f"protect {DB} --yes")[0] == 105
     world.cache.change(PV, "pv-db", spec={"csi": {"driver": "other.csi.example", "volumeHandle": "db"}})
     code, _, checks = run(f"protect {DB} --dry-run")
