@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
+from hamgr.api.status import Finding
 from hamgr.cluster.local_proofs import list_unstopped
 from hamgr.cluster.membership import UP, Limits, MembershipState, NodeView, judge_all
 from hamgr.controller.disks.timing import DiskTiming
@@ -36,6 +37,7 @@ class NodeMonitor:
         self.silent_nodes = SilentNodes(parts, timing)
         self._began = parts.clock()
         self._down_since: dict[str, float] = {}  # node that is lost or fenced: monotonic seconds
+        self._unconfirmed: dict[str, float] = {}  # node that lost its hamgrd, and is only presumed alive: since when
 
     def judge(
         self, names: Sequence[str], stays_lost: Callable[[str], bool]
@@ -61,13 +63,30 @@ class NodeMonitor:
             if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
             if before is not MembershipState.LOST or not stays_lost(node)
         }
-        for node, (_, now) in changes.items():
+        for node, (before, now) in changes.items():
             if now is MembershipState.OFFLINE:
                 self.note_down(node)
+            view, has_lost_hamgrd = (
+                observations[node],
+                (before, now) == (MembershipState.MEMBER, MembershipState.KUBELET),
+            )
+            if has_lost_hamgrd and view.is_port_closed and not view.left:
+                self._unconfirmed[node] = self._clock()
+        for node, since in list(self._unconfirmed.items()):
+            if node in self._observations.members or self._observations.renewed_within(node, self._clock() - since):
+                del self._unconfirmed[node]
         lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
         may_return = {node for node in lost if not (observations[node].deleted or self._is_fencing(node))}
         awaited = self.silent_nodes.find_awaited(may_return)
         return {node: change for node, change in changes.items() if node not in awaited}
+
+    def list_findings(self) -> Iterator[Finding]:
+        """Report the nodes that may be down, though they are not lost yet."""
+        yield from self.silent_nodes.list_findings()
+        for node in self._unconfirmed:
+            if self._cluster_state.membership(node) is MembershipState.KUBELET:
+                text = f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
+                yield Finding("member-gone", text, node=node)
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
