@@ -8,6 +8,7 @@ from datetime import tzinfo
 import click
 
 from hamgr.api.exits import Exit
+from hamgr.api.machines import TKE_NATIVE
 from hamgr.api.requests import AskDevice, FenceDeviceList, ListDevices, ListLevels, Topology, TopologyLevel
 from hamgr.api.status import FenceStatus, complete
 from hamgr.api.wire import to_value
@@ -88,6 +89,8 @@ def test(ctx: click.Context, device: str, output: str) -> int:
         click.echo(f"  {node}: {escape_controls(state)}")
     if not answer.states:
         click.echo("  no level of any node uses it")
+    if any(f"({TKE_NATIVE}:" in state for state in answer.states.values()):
+        click.echo("TKE may refuse to stop a native node once its Node is NotReady. This test cannot check that.")
     if answer.trouble:
         raise CommandError(answer.trouble)
     return Exit.OK

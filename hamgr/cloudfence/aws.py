@@ -20,13 +20,16 @@ _HARD_STOP = {"Force": True, "SkipOsShutdown": True}  # Force alone first waits 
 
 class Ec2Machine:
     stoppable: tuple[str, ...] = (RUNNING, STOPPING)  # somebody's orderly stop hangs with the guest
+    failure = ""
 
     def __init__(self, region: str, instance_id: str, params: Mapping[str, str]) -> None:
         self._id = instance_id
         self._access = region, params.get("access_key"), params.get("secret_key"), params.get("endpoint")
 
     def read_state(self) -> str:
-        state = str(self._describe()["State"]["Name"])
+        instance = self._describe()
+        state, why = str(instance["State"]["Name"]), instance.get("StateReason", {}).get("Message", "")
+        self.failure = "" if "UserInitiated" in why else why
         return STARTING if state == "pending" else state
 
     def stop(self) -> None:

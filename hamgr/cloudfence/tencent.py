@@ -34,6 +34,7 @@ _PAGE = 100
 
 class _TencentMachine:
     stoppable: tuple[str, ...] = (RUNNING,)
+    failure = ""
 
     def __init__(self, region: str, machine_id: str, params: Mapping[str, str]) -> None:
         self._region, self._id, self._params = region, machine_id, params
@@ -78,6 +79,8 @@ class CvmMachine(_TencentMachine):
         for instance in self._call(_CVM, "DescribeInstances", InstanceIds=[self._id])["InstanceSet"] or ():
             if instance["InstanceId"] == self._id:
                 state = str(instance["InstanceState"]).lower()
+                has_failed = instance.get("LatestOperationState") == "FAILED"
+                self.failure = (instance.get("LatestOperationErrorMsg") or "the operation failed") if has_failed else ""
                 return TERMINATED if state == "shutdown" else state  # stopped, and in the recycle bin
         raise CloudError(f"CVM does not list {self._id} in {self._region}")
 

@@ -72,6 +72,33 @@ def test_a_machine_that_is_stuck_in_stopping_is_not_off(cloud):
     assert call(cloud, "status") == (0, {"state": "stopping", "sent": False, "error": ""})
 
 
+@pytest.mark.parametrize(("cloud", "state"), [("native", "NotReady"), ("cvm", "rescue_mode")], indirect=["cloud"])
+def test_a_stop_is_sent_in_any_state_in_which_the_machine_may_run(cloud, state):
+    cloud.set_state("n1", state)
+    code, report = call(cloud, "off", power_timeout=0)
+    assert (code, report["sent"]) == (1, False)
+    assert "UnsupportedOperation.InstanceState" in report["error"]
+    cloud.stoppable.add(state)
+    assert call(cloud, "off") == (0, {"state": "stopped", "sent": True, "error": ""})
+
+
+@pytest.mark.parametrize(("action", "before", "after"), [("off", "running", "stopped"), ("on", "stopped", "running")])
+def test_an_accepted_request_that_fails_is_repeated(cloud, action, before, after):
+    cloud.set_state("n1", before)
+    cloud.failures = 1
+    assert call(cloud, action, power_timeout=15) == (0, {"state": after, "sent": True, "error": ""})
+    assert len(cloud.switched) == 2
+
+
+@only(pytest.param("cvm", marks=EXTENDED))
+def test_a_start_that_keeps_failing_is_reported_with_the_clouds_reason(cloud):
+    cloud.set_state("n1", "stopped")
+    cloud.failures = 9
+    cloud.latest_operation = {"LatestOperationState": "FAILED", "LatestOperationErrorMsg": "sold out"}
+    error = "the cloud accepted 3 requests, but the machine is stopped: sold out"
+    assert call(cloud, "on") == (1, {"state": "stopped", "sent": True, "error": error})
+
+
 @only(AWS, "cvm")
 def test_a_terminated_machine_is_off_and_cannot_be_started(cloud):
     cloud.set_state("n1", "terminated")
