@@ -17,13 +17,19 @@ from urllib.parse import unquote
 
 import apprise
 
+from hamgr.alerts._chat_urls import find_apprise_url
 from hamgr.lookups import remember_addresses, replace_resolver
 from hamgr.masking import Mask, hide_url_tokens
 from hamgr.nesting import load_json
 
 _TYPES = {"warning": apprise.NotifyType.WARNING, "error": apprise.NotifyType.FAILURE}
-# Apprise gives its reasons only to the log. 45009 and -1 are WeCom's "too many messages" and "busy".
-_PASSING = re.compile(r"connection ?error|socket|error=(408|425|429|5\d\d|45009|-1)\b", re.IGNORECASE)
+# Apprise gives its reasons only to the log. -1 is "busy". "Too many messages" is 45009 at WeCom, 130101 and 410100 at
+# DingTalk, and 11232 at Feishu and Lark.
+_PASSING = re.compile(
+    r"connection ?error|socket|Lark Exception|code=11232\b"
+    r"|(error=|Lark notification failed: )(408|425|429|5\d\d|45009|130101|410100|-1)\b",
+    re.IGNORECASE,
+)
 
 
 def main() -> int:
@@ -32,7 +38,7 @@ def main() -> int:
     logger, log = logging.getLogger("apprise"), BufferingHandler(sys.maxsize)
     asset = apprise.AppriseAsset(app_id="hamgr", app_desc="hamgr", image_url_mask="", image_url_logo="")
     services = apprise.Apprise(asset=asset)
-    if not services.add([order["url"]]):
+    if not services.add([find_apprise_url(order["url"]) or order["url"]]):
         print("is not a valid URL of a service that Apprise knows")
         return os.EX_CONFIG
     _trust(order["ca"])
@@ -42,7 +48,9 @@ def main() -> int:
     logger.setLevel(logging.DEBUG)
     logger.addHandler(log)
     kind = _TYPES.get(order["level"], apprise.NotifyType.INFO)
-    if services.notify(body=order["text"], title=order["title"], notify_type=kind):
+    if services.notify(
+        body=order["text"], title=order["title"], notify_type=kind, body_format=apprise.NotifyFormat.TEXT
+    ):
         return os.EX_OK
     why = " ".join(each.getMessage() for each in log.buffer if each.levelno >= logging.WARNING)
     if any("CERTIFICATE_VERIFY_FAILED" in each.getMessage() for each in log.buffer):

@@ -23,8 +23,10 @@ from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
 from hamgr import __version__
+from hamgr.alerts._chat_urls import find_apprise_url
 from hamgr.lookups import find_addresses, list_hurried_environments, recall_addresses
 from hamgr.masking import hide_url_tokens
+from hamgr.nesting import load_json
 from hamgr.program import call_program
 
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -34,11 +36,7 @@ _FAILED_FOR_NOW = frozenset((408, 425, 429))
 _APPRISE_START_S = 5.0
 _LOOKUP_PAUSE_S = 0.2
 _LOOKUP_FAILED = re.compile(r"name resolution|name or service not known|(not|unable to) resolve", re.IGNORECASE)
-# Without further parameters, with which the author of a cluster file could make Apprise read a local file.
-_CHAT = re.compile(
-    r"https?://(hooks\.slack(-gov)?\.com/services/[\w/]+"
-    r"|qyapi\.weixin\.qq\.com/cgi-bin/webhook/send/?\?key=[\w-]+(&debug=1)?)\Z"
-)
+_REPLY_BYTES = 4096
 
 
 class NotDelivered(Exception):
@@ -133,12 +131,31 @@ class Webhooks:
             response = _post(pool, url, data, timeout_s)
         except urllib3.exceptions.HTTPError as error:
             raise _TryAgain(_trouble(error, timeout_s)) from None
-        response.close()  # what it says is not read: it could go on for ever
+        refusal = _read_refusal(response, url) if 200 <= response.status < 300 else ""
+        response.close()
         response.release_conn()
         if response.status >= 500 or response.status in _FAILED_FOR_NOW:
             raise _TryAgain(f"answered {response.status}")
         if not 200 <= response.status < 300:
             raise NotDelivered(f"{where} answered {response.status}")
+        if refusal:
+            raise NotDelivered(f"{where} answered {response.status}, but refused the message: {refusal}")
+
+
+def _read_refusal(response: urllib3.BaseHTTPResponse, url: str) -> str:
+    """Return the error code in a reply like those of chat services, or "". Reads once: a reply may never end."""
+    if not isinstance(response, urllib3.HTTPResponse) or "json" not in response.headers.get("Content-Type", ""):
+        return ""
+    try:
+        reply = load_json(response.read1(_REPLY_BYTES))
+    except (urllib3.exceptions.HTTPError, OSError, ValueError):
+        return ""
+    if not isinstance(reply, dict):
+        return ""
+    field = "code" if "/open-apis/bot/" in url else "errcode"  # outside Feishu, `code` has no common meaning
+    if isinstance(code := reply.get(field), int) and code not in (0, response.status):
+        return f"{field} is {code}"
+    return "ok is false" if reply.get("ok") is False else ""
 
 
 def _post(pools: urllib3.PoolManager, url: str, data: bytes, timeout_s: float) -> urllib3.BaseHTTPResponse:
@@ -187,7 +204,7 @@ def look_up_ahead(url: str) -> None:
 
 def is_chat(url: str) -> bool:
     """Return whether the URL gets its service's own format instead of hamgr's JSON."""
-    return not url.startswith(("http://", "https://")) or _CHAT.match(url) is not None
+    return find_apprise_url(url) is not None
 
 
 @lru_cache(maxsize=2)

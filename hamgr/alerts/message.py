@@ -26,6 +26,11 @@ _LONGEST = 32_000  # characters of a variable; Linux takes 128 KiB of one
 _SELECTED_BY = {"node": "nodes", "fencing": "fencing", "resource": "resources", "attribute": "attributes"}
 _PRESENT = ("member", "kubelet")
 _FRACTION = re.compile(r"%(0?\d*)N")
+# Where a mention, a tag or a labelled link begins. Some services read these even in plain text, and have no escape.
+_MARKUP = re.compile(
+    r"<(?=[@!#]|/?(?:at|a|b|i|u|s)[\s>])|@(?=everyone|here|channel|all\b)|(?<![\w@])@(?=\w)|\](?=\()", re.IGNORECASE
+)
+_ZERO_WIDTH_SPACE = "\u200b"
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,7 +185,8 @@ def format_line(message: Message) -> str:
     """Return a message as one line of a chat message."""
     event = message.event
     level = "" if event.level == "info" else f"{event.level.upper()}: "
-    line = f"{event.at[11:19]} UTC {level}{shorten_ids(event.text)}\n"
+    text = _MARKUP.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, shorten_ids(event.text))
+    line = f"{event.at[11:19]} UTC {level}{text}\n"
     return (
         line if len(line.encode()) <= CHAT_BYTES else line.encode()[: CHAT_BYTES - 4].decode(errors="ignore") + "...\n"
     )

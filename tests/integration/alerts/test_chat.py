@@ -1,4 +1,4 @@
-"""Slack, WeCom, Secrets and a private CA, by the real Apprise and a server on loopback."""
+"""Chat services, Secrets and a private CA, by the real Apprise and a server on loopback."""
 
 import json
 import sys
@@ -15,6 +15,9 @@ from hamgr.clusterfile.load import load_yaml
 TOKEN = "S3CRETT0KEN"
 SLACK = f"https://hooks.slack.com/services/T000/B000/{TOKEN}"
 WECOM = f"https://qyapi.weixin.qq.com/cgi-bin/webhook/send?key={TOKEN}"
+DINGTALK = f"https://oapi.dingtalk.com/robot/send?access_token={TOKEN}"
+FEISHU = f"https://open.feishu.cn/open-apis/bot/v2/hook/{TOKEN}"
+LARK = f"https://open.larksuite.com/open-apis/bot/v2/hook/{TOKEN}"
 
 
 @pytest.fixture
@@ -66,7 +69,14 @@ def test_a_burst_reaches_wecom_in_order_and_in_few_messages_of_the_allowed_size(
 
 
 @pytest.mark.parametrize(
-    ("url", "answer", "code"), [(WECOM, (200, '{"errcode": 93000}'), "93000"), (SLACK, (404, "no_service"), "404")]
+    ("url", "answer", "code"),
+    [
+        (WECOM, (200, '{"errcode": 93000}'), "93000"),
+        (SLACK, (404, "no_service"), "404"),
+        (DINGTALK, (200, '{"errcode": 310000}'), "310000"),
+        (FEISHU, (200, '{"code": 19021}'), "19021"),
+        (LARK, (200, '{"code": 19024}'), "19024"),
+    ],
 )
 def test_a_refusal_is_reported_once_and_without_the_token(sender, proxy, url, answer, code):
     proxy.answers.append(answer)
@@ -78,10 +88,57 @@ def test_a_refusal_is_reported_once_and_without_the_token(sender, proxy, url, an
     assert TOKEN not in str([why, *sender.troubles(), *logs])
 
 
-def test_a_message_beyond_wecoms_rate_limit_is_repeated(sender, proxy):
-    proxy.answers.append((200, '{"errcode": 45009}'))
-    configure(sender, WECOM)
+@pytest.mark.parametrize(
+    ("url", "answer"),
+    [
+        (WECOM, (200, '{"errcode": 45009}')),
+        (DINGTALK, (200, '{"errcode": 410100}')),
+        (FEISHU, (200, '{"code": 11232}')),
+        (LARK, (503, "later")),
+    ],
+)
+def test_a_message_is_repeated_if_the_service_is_busy(sender, proxy, url, answer):
+    proxy.answers.append(answer)
+    configure(sender, url)
     assert (send_test(sender), len(proxy.posted)) == ("delivered", 2)
+    assert TOKEN in proxy.posted[1][0]
+
+
+def test_dingtalks_secret_signs_the_request_and_is_not_sent(sender, proxy):
+    configure(sender, f"{DINGTALK}&secret=SEC0123abc")
+    assert send_test(sender) == "delivered"
+    ((path, body),) = proxy.posted
+    assert ("&sign=" in path, "SEC0123abc" in path) == (True, False)
+    assert "requested by ann" in body["text"]["content"]
+
+
+@pytest.mark.parametrize("url", [SLACK, FEISHU])
+def test_a_containers_text_makes_no_mention_and_no_link(sender, proxy, url):
+    marks = ["<!channel>", "<at user_id=", "<@U1>", "@everyone", "](https:", "<a href="]
+    marks += ["<https://example.com|runbook>"] * (url == SLACK)
+    configure(sender, url)
+    sender.tell(Event("2027-01-01T03:00:00.000Z", "node", f"denied: {' '.join(marks)}", data={"now": "lost"}))
+    sender.close(60)
+    sent = json.dumps(proxy.posted)
+    assert "denied: " in sent
+    assert [each for each in marks if each in sent] == []
+
+
+@pytest.mark.parametrize(
+    ("path", "answer", "result"),
+    [
+        ("/relay", '{"errcode": 40035}', "answered 200, but refused the message: errcode is 40035"),
+        ("/relay", '{"ok": false}', "answered 200, but refused the message: ok is false"),
+        ("/open-apis/bot/v2/hook/x", '{"code": 9499}', "answered 200, but refused the message: code is 9499"),
+        ("/relay", '{"errcode": 0, "code": 1}', "delivered"),
+        ("/relay", "{broken", "delivered"),
+    ],
+)
+def test_another_webhook_may_refuse_inside_a_200_reply(sender, tmp_path, path, answer, result):
+    with ChatServer(tmp_path) as server:
+        server.answers.append((200, answer))
+        configure(sender, f"https://{server.address}{path}")
+        assert send_test(sender).endswith(result)
 
 
 def test_a_chat_with_an_unknown_certificate_gets_nothing(sender, proxy):
