@@ -260,7 +260,7 @@ class Connection:
             self._authorize(client)
             result = operation(client)
         except (grpc.RpcError, etcd3.exceptions.Etcd3Exception) as error:
-            if isinstance(error, grpc.RpcError) and error.code() in _MEMBER_FAILED:
+            if _is_unable(error) or (isinstance(error, grpc.RpcError) and error.code() in _MEMBER_FAILED):
                 endpoint.fail()  # the library does so itself, except while we authenticate
             raise _translated(error, self.config) from error
         except ValueError as error:
@@ -480,9 +480,14 @@ def is_token_void(words: str) -> bool:
     )
 
 
+def _is_unable(error: BaseException) -> bool:
+    """Whether this member cannot serve yet. etcd 3.5 says so with Unavailable, and 3.6 with FailedPrecondition."""
+    return _details(error) in ("etcdserver: not capable", "etcdserver: rpc not supported for learner")
+
+
 def _translated(error: BaseException, config: StoreConfig) -> Exception:
     words = _details(error)
-    if isinstance(error, _TRANSIENT):
+    if isinstance(error, _TRANSIENT) or _is_unable(error):
         return _Transient(words)
     if not isinstance(error, grpc.RpcError):
         return StoreError(f"etcd refused: {words}")

@@ -1,7 +1,10 @@
 """How members that failed are avoided, whatever the wall clock does."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
+import grpc
 import pytest
 
 from hamgr.store.config import Address, StoreConfig
@@ -51,3 +54,24 @@ def test_calls_go_to_the_member_that_answered_a_probe_first():
         connection._endpoints[index].note_answer(5.0)
     assert connection.choose_member() == 1
     connection.close()
+
+
+@pytest.mark.parametrize("words", ["etcdserver: not capable", "etcdserver: rpc not supported for learner"])
+def test_a_member_that_cannot_serve_yet_is_asked_again_under_the_error_code_of_etcd_3_6(words):
+    refusals = [words]
+
+    def answer(_, context):
+        if refusals:
+            context.abort(grpc.StatusCode.FAILED_PRECONDITION, refusals.pop())
+        return b""
+
+    methods = {"Range": grpc.unary_unary_rpc_method_handler(answer)}
+    server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler("etcdserverpb.KV", methods)])
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    try:
+        with closing(Connection(StoreConfig((f"http://127.0.0.1:{port}",)))) as connection:
+            assert connection.call(lambda client: client.get("x"))[0] == (None, None)
+    finally:
+        server.stop(0)
+    assert refusals == []
