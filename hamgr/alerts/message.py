@@ -41,6 +41,7 @@ class Message:
     event: Event
     kind: str
     facts: Mapping[str, str] = field(default_factory=dict)
+    is_drill: bool = False
 
     @property
     def selected_by(self) -> str:
@@ -186,7 +187,7 @@ def format_line(message: Message) -> str:
     event = message.event
     level = "" if event.level == "info" else f"{event.level.upper()}: "
     text = _MARKUP.sub(lambda found: found[0] + _ZERO_WIDTH_SPACE, shorten_ids(event.text))
-    line = f"{event.at[11:19]} UTC {level}{text}\n"
+    line = f"{event.at[11:19]} UTC {'[drill] ' if message.is_drill else ''}{level}{text}\n"
     return (
         line if len(line.encode()) <= CHAT_BYTES else line.encode()[: CHAT_BYTES - 4].decode(errors="ignore") + "...\n"
     )

@@ -20,6 +20,7 @@ from math import inf
 
 import structlog
 
+from hamgr.alerts._drills import DrillMarker
 from hamgr.alerts.delivery import NotDelivered, NotDeliveredYet, Webhooks, is_chat, look_up_ahead, run
 from hamgr.alerts.directories import Directories, NotAllowed
 from hamgr.alerts.message import CHAT_BYTES, TEST, Message, body, environment, format_chat, format_line, message_of
@@ -73,6 +74,7 @@ class AlertSender:
         self._counting = threading.Lock()
         self._numbers = itertools.count(1)
         self._channels: dict[tuple[Alert, AlertRecipient], _Channel] = {}
+        self._drills = DrillMarker()
         self._lock = threading.Lock()
 
     def configure(self, alerts: Iterable[Alert]) -> None:
@@ -88,10 +90,11 @@ class AlertSender:
     def tell(self, event: Event) -> None:
         """Tell all who want to hear of such an event."""
         message = message_of(event)
-        if message is None:
-            return
         with self._lock:
-            number = next(self._numbers)
+            self._drills.note(event, self.now())
+            if message is None:
+                return
+            message, number = self._drills.mark(message, self.now()), next(self._numbers)
             for channel in self._channels.values():
                 channel.take(message, number)
 

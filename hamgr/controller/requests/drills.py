@@ -118,7 +118,8 @@ class Drills:
             text = f"hamgr does not restart the containers of {order.target}: use `hamgr drill pod {order.target}`"
             raise Refusal(text, Exit.USAGE)
         self._require_whole()
-        self._parts.recorder.emit("drill", f"{by} has started a drill: {_named(order)}", level="warning", by=by)
+        text = f"{by} has started a drill: {_named(order)}"
+        self._parts.recorder.emit("drill", text, level="warning", by=by, fault=order.fault, target=order.target)
         if order.fault == "leader":
             return self._end_leader
         at, why = self._parts.now(), reason("operator", user=f"{by}, in a drill")

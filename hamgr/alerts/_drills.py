@@ -1,0 +1,45 @@
+"""Which messages are about a running drill."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from hamgr.alerts.message import Message
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
+
+_LONGEST_S = 600.0  # the default window of `hamgr drill`; an interrupted command reports no end
+
+
+class DrillMarker:
+    """Marks only messages about the drill's target, so that a real fault elsewhere stays one. Not thread-safe."""
+
+    def __init__(self) -> None:
+        self._until = 0.0
+        self._node = ""
+        self._resources: set[str] = set()
+        self._recovered: set[str] = set()
+
+    def note(self, event: Event, now: float) -> None:
+        """Call this for every event, before `mark`."""
+        if event.code == "drill":
+            target, is_node = str(event.data.get("target", "")), event.data.get("fault") == "node"
+            self._until, self._node = now + _LONGEST_S, target if is_node else ""
+            self._resources, self._recovered = {target} if target and not is_node else set(), set()
+        elif event.code == "drill_ended" or (event.code == WORKLOAD_DOWN and event.resource in self._recovered):
+            self._until = 0.0
+        elif event.code == WORKLOAD_UP and event.resource in self._resources:
+            self._recovered.add(event.resource)
+        elif self._node and event.node == self._node:
+            self._resources |= _list_resources(event)
+
+    def mark(self, message: Message, now: float) -> Message:
+        event, resources = message.event, _list_resources(message.event)
+        is_on_node = bool(self._node) and event.node == self._node
+        is_target = is_on_node or (bool(resources) and resources <= self._resources)
+        return replace(message, is_drill=True) if is_target and now < self._until else message
+
+
+def _list_resources(event: Event) -> set[str]:
+    """Return the workloads and resources that an event names, without the numbers of a set's instances."""
+    names = (event.resource, *event.data.get("resources", ()), *str(event.data.get("workloads", "")).split())
+    return {str(name).partition(":")[0] for name in names if name}
