@@ -31,7 +31,6 @@ _NO_SANDBOX = (
     "the sandbox is not installed here: it is the package hamgr-sandbox in hamgr's source tree; run `make setup` in a "
     "checkout and use its .venv/bin/hamgr, or `pip install CHECKOUT/sandbox`"
 )
-_NO_WEB = "`hamgr web` needs hamgr's extra `web` (there is no Python package {missing}): run `{install} aiohttp jinja2`"
 
 
 def _orders() -> Mapping[str, Any]:
@@ -55,14 +54,7 @@ class LazyGroup(click.Group):
 
             return command(cmd_name) if cmd_name in _orders() else None
         module, attribute, _ = VERBS[cmd_name]
-        try:
-            found = getattr(import_module(module), attribute)
-        except ModuleNotFoundError as error:
-            if cmd_name != "web":
-                raise
-            is_pipx = Path(sys.prefix, "pipx_metadata.json").exists()
-            install = f"pipx inject {Path(sys.prefix).name}" if is_pipx else f"{sys.executable} -m pip install"
-            raise CommandError(_NO_WEB.format(missing=error.name, install=install), Exit.UNAVAILABLE) from None
+        found = getattr(import_module(module), attribute)
         assert isinstance(found, click.Command)
         gc.freeze()  # or the first collections would look through all modules, a tenth of a command's time
         gc.set_threshold(_COLLECT_AFTER)
