@@ -48,6 +48,18 @@ def explain_lag(claim: str, marks: Marks, reports: Reports, *, is_copy: bool = F
     return ""
 
 
+def advise_other_claim(claim: str, marks: Mapping[str, Marks], reports: Reports, namespace: str) -> str:
+    """Return which other disk loses less than this one, with its command, or an empty string."""
+    own = reports[claim]
+    for name, other in ((name, each) for name, each in reports.items() if name != claim):
+        if not explain_loss(name, marks[name], reports, is_copy=False):
+            return f"Claim {name} has every write: `hamgr use-disk {name} -n {namespace}`"
+        if not (isinstance(own, str) or isinstance(other, str)) and has_succeeded(other.gtids, own.gtids):
+            command = f"hamgr use-disk {name} --accept-loss -n {namespace}"
+            return f"Claim {name} seems to have followed it as the primary, and so is the better choice: `{command}`"
+    return ""
+
+
 def choose_claim(marks: Mapping[str, Marks], reports: Reports) -> str:
     """Return the claim with every write that the disks hold, or an empty string. The marked primary's goes first."""
     names = sorted(marks, key=lambda name: marks[name].primary_claim != name)

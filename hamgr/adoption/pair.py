@@ -11,7 +11,7 @@ from hamgr.adoption.pairing import Pairing
 from hamgr.adoption.resources import find_application
 from hamgr.adoption.surviving_disk import read_primary
 from hamgr.adoption.workload import AdoptionError
-from hamgr.api.status import CLIENTS, ResourceStatus, StatusDoc
+from hamgr.api.status import CLIENTS, CRITICAL, ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.executor.sets import ALONE, CANNOT_INITIALIZE, SEED, is_in_step, is_kept_out
@@ -137,7 +137,10 @@ class Pair:
         """Raises AdoptionError if the first start fails, or the server does not suit a set."""
         status, first = self.leader.read_status(), f"{self.pairing.server}:0"
         routers = [leaf for leaf in status.leaves() if leaf.purpose == CLIENTS and self.pairing.has_part(leaf.id)]
-        if any(leaf.role == "Promoted" for leaf in self.list_servers(status)):
+        own = [each for each in status.findings if self.pairing.has_part(each.resource)]
+        refusals = (each for each in own if each.code == "resource-unpromoted" and each.severity == CRITICAL)
+        refused = next((each.text for each in refusals), "")
+        if not refused and any(leaf.role == "Promoted" for leaf in self.list_servers(status)):
             return "" if all(leaf.nodes and not leaf.pending for leaf in routers) else "the Service to follow"
         for failure in status.failed:
             if (failure.resource, failure.task) == (first, "start") and status.transition is None:
@@ -146,8 +149,7 @@ class Pair:
         for finding in found:
             if finding.code == "untended" or CANNOT_INITIALIZE in finding.text:
                 raise AdoptionError(finding.text)
-        own = (each for each in status.findings if self.pairing.has_part(each.resource))
-        if held := next((each.text for each in own if each.code == "promotion-waits"), ""):
+        if held := next((each.text for each in own if each.code == "promotion-waits"), refused):
             return f"a promotion ({held})"
         causes = (f" ({each.text})" for each in found if each.code == "waits")
         return f"hamgr to start {first}{next(causes, '')}"

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from hamgr.adoption.disk_loss import Reports, choose_claim, explain_loss, explain_stale
+from hamgr.adoption.disk_loss import Reports, advise_other_claim, choose_claim, explain_loss, explain_stale
 from hamgr.adoption.disk_pod import INSPECT, DiskReport, is_disk_pod, make_disk_pod, run_disk_pod
 from hamgr.adoption.freeing import DiskFreeing
 from hamgr.adoption.handover import Handover
@@ -71,7 +71,9 @@ class DiskChoice:
         self._kube, self.namespace, self.claim = kube, namespace, claim
         self.claims = {name_of(each): each for each in kube.list(PVC.collection(namespace)).items}
         if claim not in self.claims:
-            raise NotFound(404, "NotFound", f"claim {claim} does not exist in namespace {namespace}: add -n NAMESPACE")
+            marked = ", ".join(sorted(name for name, each in self.claims.items() if read_marks(each).copy))
+            hint = f"its sets have {marked}" if marked else "check the claim's name and the namespace (-n)"
+            raise NotFound(404, "NotFound", f"claim {claim} does not exist in namespace {namespace}: {hint}")
         self.marks = read_marks(self.claims[claim])
         marks = {name: read_marks(each) for name, each in self.claims.items()}
         self.patches = choose_disk(self.claims.values(), claim) if self.marks.copy else []
@@ -190,7 +192,7 @@ class DiskUse:
         choice, reports = self.choice, self.inspect()
         if claim := choose_claim({name: read_marks(choice.claims[name]) for name in reports}, reports):
             return claim
-        raise self._refuse(explain_loss(choice.claim, choice.marks, reports, is_copy=False))
+        raise self._refuse(explain_loss(choice.claim, choice.marks, reports, is_copy=False), reports)
 
     def require_no_loss(self) -> None:
         """A claim whose rivals are stale already was chosen by an earlier run."""
@@ -201,13 +203,16 @@ class DiskUse:
         if self._accepts_loss or is_chosen or (not choice.marks.copy and (self._is_serving or not self._is_mariadb)):
             return
         if not self._is_mariadb:
-            raise self._refuse("hamgr can compare only MariaDB's disks")
-        why = explain_stale(choice.marks)
-        if why := why or explain_loss(choice.claim, choice.marks, self.inspect(), is_copy=choice.is_copy):
-            raise self._refuse(why)
+            raise refuse_loss(choice, "hamgr can compare only MariaDB's disks")
+        if why := explain_stale(choice.marks):
+            raise refuse_loss(choice, why)
+        if why := explain_loss(choice.claim, choice.marks, reports := self.inspect(), is_copy=choice.is_copy):
+            raise self._refuse(why, reports)
 
-    def _refuse(self, why: str) -> LossRefusedError:
-        return refuse_loss(self.choice, why)
+    def _refuse(self, why: str, reports: Reports) -> LossRefusedError:
+        choice = self.choice
+        marks = {name: read_marks(choice.claims[name]) for name in reports}
+        return refuse_loss(choice, why, advise_other_claim(choice.claim, marks, reports, choice.namespace))
 
     def stop_instances(self) -> None:
         """Stop those that no leader manages, the chosen claim's last. A backup tool may have restored a copy's."""
@@ -285,8 +290,8 @@ class DiskUse:
                     yield Delete(kind, found)
 
 
-def refuse_loss(choice: DiskChoice, why: str) -> LossRefusedError:
-    return LossRefusedError(
-        f"claim {choice.claim} may lack acknowledged writes, because {why}. To use it anyway, add --accept-loss: "
-        f"`hamgr use-disk {choice.claim} --accept-loss -n {choice.namespace}`"
-    )
+def refuse_loss(choice: DiskChoice, why: str, advice: str = "") -> LossRefusedError:
+    command = f"hamgr use-disk {choice.claim} --accept-loss -n {choice.namespace}"
+    refusal = f"claim {choice.claim} may lack acknowledged writes, because {why}"
+    anyway = f"To use claim {choice.claim} anyway, add --accept-loss: `{command}`"
+    return LossRefusedError(". ".join(filter(None, (refusal, advice, anyway))))

@@ -218,7 +218,7 @@ def release(
             sources = _list_lenders(store, kube, namespace) if everything and store else named
             workloads = [_read_workload(store, kube, *source) for source in sources]
         if namespace and not workloads:
-            raise AdoptionError(f"namespace {namespace} has no workload to release: omit -n to release all namespaces")
+            raise AdoptionError(f"namespace {namespace} has no workload to release, or does not exist")
         handovers = [Handover(kube, one, click.echo, timeout) for one in workloads]
         for handover in handovers:
             if not _is_managed(planned := _plan(store, handover), handover):

@@ -66,16 +66,18 @@ def start_on_disk(
     tool = find_manager(workload.obj)
     is_managed = tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
     disk = "the disk that has every write. Its other claims become stale" if may_choose else f"claim {choice.claim}"
+    if not (accept_loss or dry_run) and (why := explain_stale(choice.marks)):
+        raise refuse_loss(choice, why)  # first, or the user would stop the server on the other claim in vain
+    use.check()
     for line in () if may_choose else _describe(choice):
         click.echo(line)
-    use.check()
+    if workload.kind is STATEFUL_SET and not (may_choose or choice.claim.endswith("-0")):
+        click.echo(f"Warning: {workload} gets spec.ordinals.start, so `replicate` cannot make it a pair again.")
     click.echo(f"{workload} will run as a single server with the argument {HIDE_SAVED}, on {disk}.")
     if choice.is_primary:
         click.echo("The pair is stopped first. Expected downtime: two starts of a pod.")
     if dry_run:
         return
-    if not accept_loss and (why := explain_stale(choice.marks)):
-        raise refuse_loss(choice, why)
     rehearse_phases(use.list_phases()[: 1 if is_managed else None], handover, None, only_prints=False)
     confirm(f"Start {workload} as a single server?", yes)
     use.stop_instances()
@@ -156,4 +158,6 @@ def use_disk(
                 start_on_disk(handover, choice, accept_loss=accept_loss, yes=yes, dry_run=dry_run)
         except AdoptionError as error:
             raise CommandError(str(error), Exit.USAGE if isinstance(error, LossRefusedError) else Exit.ERROR) from None
+        except KeyboardInterrupt:
+            raise CommandError("interrupted: run the same command again to resume", Exit.INTERRUPTED) from None
     return Exit.OK

@@ -126,7 +126,7 @@ def test_release_all_keeps_to_the_namespace(kube, store, monkeypatch, has_leader
     assert "-n shop" in run().output
     assert "-n staging" in run("-n", "staging").output
     assert "-n shop" not in run("-n", "staging").output
-    assert "omit -n" in str(run("-n", "hamgr-system").exception)
+    assert "has no workload to release" in str(run("-n", "hamgr-system").exception)
 
 
 def test_the_patches_for_git_remove_the_mark_of_a_release(kube, store):
