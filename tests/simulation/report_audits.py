@@ -52,8 +52,10 @@ class Reports:
         if any(not each.until and not each.meant for each in own):
             yield f"{STILL_OPEN}: {self._name} serves, and its outage has no end"
         spans = [(Gap(seconds(each.since), seconds(each.until)), each.served) for each in own if each.until]
+        endless = [seconds(each.since) for each in own if each.meant]  # the workload was scaled to zero in them
         for downtime in self._downtimes:
-            yield from self._audit_downtime(downtime, spans)
+            if not any(downtime.began - _NOTICE_S < since < downtime.ended for since in endless):
+                yield from self._audit_downtime(downtime, spans)
         for span, is_upper_bound in spans:
             served_s = self._measure_served_s(span) - self._measure_blind_s(span)
             if not is_upper_bound and served_s > _NOTICE_S:
