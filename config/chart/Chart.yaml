@@ -1,6 +1,6 @@
 apiVersion: v2
 name: hamgr
-description: hamgr on every node, as a DaemonSet, with its rights, and an etcd of three members if there is none yet
+description: Fails over databases with a ReadWriteOnce disk when their node dies. Set profile=light for two or three pods without etcd.
 type: application
 version: 0.5.0
 appVersion: 0.5.0

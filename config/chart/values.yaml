@@ -12,7 +12,8 @@ statusRefresh: ""
 # The cluster's name: all keys in etcd are below /hamgr/CLUSTER/, and all pods carry it as a label.
 cluster: main
 
-# The namespaces with managed resources. hamgr gets access to pods, claims and Secrets only in these.
+# The namespaces with managed resources. Only in these may hamgrd change pods and claims, and read Secrets.
+# It may read the pods of all namespaces, including any password that is written out in their `env`.
 namespaces: [default]
 # Lets `hamgr protect` work in every namespace. hamgrd may then delete and patch any pod.
 protectAllNamespaces: false

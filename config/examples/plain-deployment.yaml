@@ -1,5 +1,5 @@
 # A MariaDB as it often runs without hamgr: one replica, one disk, a load balancer. To protect it:
-#   kubectl hamgr adopt deployment/mariadb
+#   kubectl hamgr protect deployment/mariadb
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
