@@ -53,7 +53,7 @@ def advise_other_claim(claim: str, marks: Mapping[str, Marks], reports: Reports,
     own = reports[claim]
     for name, other in ((name, each) for name, each in reports.items() if name != claim):
         if not explain_loss(name, marks[name], reports, is_copy=False):
-            return f"Claim {name} has every write: `hamgr use-disk {name} -n {namespace}`"
+            return f"Claim {name} has every acknowledged write: `hamgr use-disk {name} -n {namespace}`"
         if not (isinstance(own, str) or isinstance(other, str)) and has_succeeded(other.gtids, own.gtids):
             command = f"hamgr use-disk {name} --accept-loss -n {namespace}"
             return f"Claim {name} seems to have followed it as the primary, and so is the better choice: `{command}`"
