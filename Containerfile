@@ -1,6 +1,6 @@
 # The image for config/chart. Podman takes the same arguments:
 #   docker build -f Containerfile --platform linux/amd64 -t REGISTRY/hamgr:TAG .
-# docs/image.md describes the build arguments. The tests run on this version of Python.
+# docs/reference/image.md describes the build arguments. The tests run on this version of Python.
 ARG PYTHON=python:3.11-slim-bookworm
 
 FROM ${PYTHON} AS build

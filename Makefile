@@ -133,13 +133,13 @@ lint: setup ## ruff, mypy, import-linter
 unit: setup ## only the fast tests, in parallel
 	$(SIDE_BY_SIDE) -n 3 $(QUICK) $(addprefix --ignore=,$(SIMULATIONS)) tests/unit tests/scheduler $(PYTEST_ARGS)
 
-docs: setup ## regenerate docs/agents.md, docs/reference-options.md, several tables, pictures
+docs: setup ## regenerate docs/reference/agents.md, docs/reference/options.md, several tables, pictures
 	$(BIN)/python tools/agent_docs.py
 	$(BIN)/python tools/option_docs.py
 	$(BIN)/python tools/api_docs.py
 	$(BIN)/python tools/pictures.py
 
-screenshots: setup-tests ## docs/web-*.png: hamgr web on a sandbox whose database has just failed over (root)
+screenshots: setup-tests ## docs/images/web-*.png: hamgr web on a sandbox whose database has just failed over (root)
 	PYTHONPATH=tests $(BIN)/python tools/screenshots.py
 
 deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/hamgr_VERSION_ARCH.deb
@@ -214,7 +214,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
+bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/images/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-resets

@@ -193,7 +193,7 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=5, help="faults for each case")
     parser.add_argument("--cap", type=float, default=120.0, help="seconds to wait in the cases plain and pool")
     parser.add_argument("--dir", type=Path, default=Path("build/cloud"))
-    parser.add_argument("--chart", type=Path, default=Path("docs/failover.svg"))
+    parser.add_argument("--chart", type=Path, default=Path("docs/images/failover.svg"))
     parser.add_argument("--resume", action="store_true", help="keep the saved runs, and add the missing ones")
     parser.add_argument("--report", action="store_true", help="only report the saved runs")
     parser.add_argument("--jobs", type=int, help="ignored: the cases take turns")

@@ -1,7 +1,8 @@
 """The scheduler beside Pacemaker's: process time, CPU time and growth, in one run on the same inputs.
 
 Prints medians and ranges. Inputs: the recorded CIBs in
-$HAMGR_CORPUS/pacemaker/cib (docs/contributing.md) if present, else generated ones (tests/scheduler/differential).
+$HAMGR_CORPUS/pacemaker/cib (docs/develop/contributing.md) if present, else generated ones
+(tests/scheduler/differential).
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ kubernetes:
   # kubelet-dir: /var/lib/kubelet   # the kubelet's --root-dir
 
 # configuration:
-#   from-config-map: default/shop   # the leader takes the cluster file from there (docs/gitops.md); unset: `hamgr apply`
+#   from-config-map: default/shop   # the leader takes the cluster file from there (docs/modes/gitops.md); unset: `hamgr apply`
 
 # times:
 #   member-ttl: 5s               # a node whose hamgrd is silent for this long is lost
@@ -55,7 +55,7 @@ kubernetes:
 #   listen: 127.0.0.1:9435       # where `hamgr web`, or hamgr-web.service, shows the cluster as a page
 #   token-file: web-token        # the access token; default: a new token at each start, which is printed
 
-# self-fencing: off              # kill, watchdog: stop this node's instances when it is cut off (docs/self-fencing.md)
+# self-fencing: off              # kill, watchdog: stop this node's instances when it is cut off (docs/reference/fencing.md)
 # self-fence:
 #   kill-time: 1s                # time limit for killing the processes and verifying it
 #   kill-suffices: false         # mode kill: level watchdog may rely on it; only if nothing is written after a kill
@@ -68,15 +68,15 @@ kubernetes:
 # boot-id-file: /proc/sys/kernel/random/boot_id
 # mountinfo-file: /proc/self/mountinfo
 
-# fence-agents:                  # fence agents that this node may run as root (docs/fencing.md)
+# fence-agents:                  # fence agents that this node may run as root (docs/reference/fencing.md)
 #   directories: [/usr/sbin]     # programs fence_NAME in them
 #   programs: []                 # others, by absolute path
 #   parameter-files: /etc/hamgr  # params-from: file:/PATH must be below this directory
 
-# alerts:                        # alert programs that this node may run (docs/alerts.md)
+# alerts:                        # alert programs that this node may run (docs/reference/alerts.md)
 #   directories: [/etc/hamgr/alerts]
 
-# executor:                      # what hamgr-execd runs on this node, as root (docs/local-resources.md)
+# executor:                      # what hamgr-execd runs on this node, as root (docs/modes/local-resources.md)
 #   agents: []                   # such as ocf:heartbeat:IPaddr2 or systemd:nginx; empty: the executor is off
 #   ocf-root: /usr/lib/ocf
 #   init-dir: /etc/init.d

@@ -1,4 +1,4 @@
-"""Renders the agents' metadata to docs/agents.md, so that the page cannot say anything else than the agents do.
+"""Renders the agents' metadata to docs/reference/agents.md, so that the page always agrees with the agents.
 
 `make docs` writes the page; with `--check` nothing is written, and exit code 1 says that it is out of date.
 """
@@ -11,7 +11,7 @@ from pathlib import Path
 from hamgr.executor.metadata import Metadata, Parameter
 from hamgr.executor.registry import Registry
 
-PAGE = Path(__file__).parents[1] / "docs" / "agents.md"
+PAGE = Path(__file__).parents[1] / "docs/reference/agents.md"
 OWN_PACKAGE = "hamgr_agents."
 
 _HEAD = """\
@@ -27,7 +27,7 @@ An agent answers with OCF's exit codes: 0 done or running, 7 not running, 1 fail
 6 not configured, and for promotable ones 8 and 9.
 
 A package of your own can bring agents: subclass `hamgr.agent.Agent` and name it under the entry point group
-`hamgr.agents` ([contributing.md](contributing.md#an-agent)). One whose instances have roles is at the
+`hamgr.agents` ([contributing.md](../develop/contributing.md#an-agent)). One whose instances have roles is at the
 [end of this page](#an-agent-with-roles).
 """
 

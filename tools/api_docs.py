@@ -25,9 +25,9 @@ DOCS = Path(__file__).parents[1] / "docs"
 def main() -> int:
     stale = []
     places = (
-        ("reference-cli.md", "exit codes", exit_codes()),
-        ("reference-store.md", "requests", requests()),
-        ("fencing.md", "levels", fencing_levels()),
+        ("reference/cli.md", "exit codes", exit_codes()),
+        ("develop/store.md", "requests", requests()),
+        ("reference/fencing.md", "levels", fencing_levels()),
     )
     for page, name, table in ((DOCS / file, name, table) for file, name, table in places):
         before = page.read_text()

@@ -1,4 +1,4 @@
-"""Renders docs/reference-options.md from the table of options and from the settings of hamgrd.
+"""Renders docs/reference/options.md from the table of options and from the settings of hamgrd.
 
 `make docs` writes the page; with `--check` nothing is written, and exit code 1 says that it is out of date.
 """
@@ -17,7 +17,7 @@ from hamgr.cib.options import ALERT, CLONE, CLUSTER, GROUP, OPERATION, PRIMITIVE
 from hamgr.clusterfile.values import Duration
 from hamgr.daemon.settings import AllowedAgent, DaemonSection, Settings
 
-PAGE = Path(__file__).parents[1] / "docs" / "reference-options.md"
+PAGE = Path(__file__).parents[1] / "docs/reference/options.md"
 
 _DURATION = get_args(Duration)[1]  # by what a setting is known as one
 _WORDS = {AllowedAgent: "agent", bool: "boolean", int: "integer", str: "text", Path: "path"}

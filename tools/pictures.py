@@ -1,4 +1,4 @@
-"""Draws docs/fence.svg, the states of a fence from the table of levels, and docs/round.svg, a round of the leader.
+"""Draws the states of a fence (fence.svg) and a round of the leader (round.svg) into docs/images.
 
 `make docs` writes them; with `--check` nothing is written, and exit code 1 says that it is out of date.
 """
@@ -14,7 +14,7 @@ from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import Phase
 from hamgr.fencer.status_view import PHASES
 
-DOCS = Path(__file__).parents[1] / "docs"
+DOCS = Path(__file__).parents[1] / "docs/images"
 
 BOX_W, BOX_H, GAP, ROW_H, LABEL_W, HEAD_H = 66, 28, 14, 44, 84, 34
 _COLORS = {"before": ("#fdf0d5", "#c8881a"), "proved": ("#cdeccd", "#2c7a2c"), "after": ("#dfeaf7", "#4a74a8")}

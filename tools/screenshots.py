@@ -19,7 +19,7 @@ from fixtures.browser import browser
 from fixtures.live_cluster import LiveCluster
 from fixtures.ports import free_port
 
-DOCS = Path(__file__).parents[1] / "docs"
+DOCS = Path(__file__).parents[1] / "docs/images"
 
 
 async def take(address: str) -> None:

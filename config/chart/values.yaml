@@ -1,6 +1,6 @@
 # Site-specific values come first; the others have working defaults.
 
-# light: two or three pods that keep their state in the Kubernetes API, with no disk and no access to the host (docs/light.md).
+# light: two or three pods that keep their state in the Kubernetes API, with no disk and no access to the host (docs/reference/light.md).
 # etcd: a pod on every node, and etcd. To change it later, first run `kubectl hamgr switch-profile`.
 profile: etcd
 # For profile light: the number of hamgrd pods, 2 to 10. 0: three, or two on two nodes and under `helm template`.
@@ -17,7 +17,7 @@ cluster: main
 namespaces: [default]
 # Lets `hamgr protect` work in every namespace. hamgrd may then delete and patch any pod.
 protectAllNamespaces: false
-# Gives hamgrd only the rights of `hamgr protect`, and confines its pods and patches by admission policies (docs/security.md).
+# Gives hamgrd only the rights of `hamgr protect`, and confines its pods and patches by admission policies (docs/reference/security.md).
 # `adopt`, `replicate` and a cluster file's pods need false.
 protectOnly: false
 # With protectOnly, false keeps hamgrd from reading Secrets in `namespaces`. It then cannot warn that a replacement lacks one.
@@ -27,12 +27,12 @@ readSecrets: true
 # Adds a DaemonSet that runs as root on the host's network, with only the capabilities NET_ADMIN and NET_RAW.
 resetConnections: false
 
-# On TKE and EKS: lets hamgr stop the machine of a silent node whose detach hangs, and start it again (docs/clouds.md).
+# On TKE and EKS: lets hamgr stop the machine of a silent node whose detach hangs, and start it again (docs/reference/clouds.md).
 # Either a role's ARN, or secret/NAME for a Secret in hamgr's namespace with access_key and secret_key. Empty: off.
 # A stop can erase the machine's local disks, and its node group may replace it.
 powerFence: ""
 
-# Who is notified of failovers and of lost protection (docs/alerts.md). Try it with `kubectl hamgr alert test`.
+# Who is notified of failovers and of lost protection (docs/reference/alerts.md). Try it with `kubectl hamgr alert test`.
 alerts: []
 #  - {id: slack, webhook: "https://hooks.slack.com/services/T000/B000/XXXX"}
 #  - {id: wecom, webhook: secret/wecom}    # a Secret in hamgr's namespace, with the key url
@@ -41,7 +41,7 @@ caSecret: ""
 # A ConfigMap in hamgr's namespace with the scripts that alerts name as `path`.
 alertPrograms: ""
 
-# Fencing and cluster options (docs/reference-values.md). A cluster file overrides these two values and `alerts`.
+# Fencing and cluster options (docs/reference/values.md). A cluster file overrides these two values and `alerts`.
 fencing: {}
 #  timeout: 150s
 #  drivers: [other.csi.example]
@@ -72,7 +72,7 @@ etcd:
   # The probes' paths on the metrics port. An etcd older than 3.5.11 needs /metrics and /health.
   livenessPath: /livez
   readinessPath: /readyz
-  # hamgr replaces a member that stays down this long, and deletes its claim (docs/etcd.md). "": never.
+  # hamgr replaces a member that stays down this long, and deletes its claim (docs/modes/etcd.md). "": never.
   replaceAfter: 5min
   # Allow an upgrade to restart etcd while a member is down, which interrupts its quorum.
   upgradeWhileDegraded: false
@@ -90,12 +90,12 @@ etcd:
   # Also for `members: 3`, where another tool makes certificates, or Argo CD renders the chart (it makes new ones each time).
   secret: ""
 
-# Additional settings, in the format of hamgrd.yaml (docs/reference-options.md).
+# Additional settings, in the format of hamgrd.yaml (docs/reference/options.md).
 settings: {}
 #  times: {member-ttl: 5s}
 
 # hamgrd is in the group root, so that it can enter the kubelet's directories: there it sees disks that are full or read-only, and
-# volumes left over from a reboot. It could also read what other pods on its node have mounted, Secrets too (docs/security.md).
+# volumes left over from a reboot. It could also read what other pods on its node have mounted, Secrets too (docs/reference/security.md).
 lookAtDisks: true
 
 # For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): mounts the node's boot id file. hamgrd reports when it needs this.
@@ -132,7 +132,7 @@ networkPolicy:
 # ValidatingAdmissionPolicies: what hamgrd's account may create, and who may use the claims of its databases.
 admissionPolicies: false
 # ValidatingAdmissionPolicies that refuse a manifest which would start a server on a disk of a replicated set or on a stale
-# one, or send writers to a replica. Once installed they stay, also after an uninstall (docs/replication-safety.md).
+# one, or send writers to a replica. Once installed they stay, also after an uninstall (docs/modes/replication-safety.md).
 guardSets: true
 
 # Permissions for `snapshot_class` of the agent `volume`, in `namespaces`: create and delete VolumeSnapshots, and create claims.
@@ -147,5 +147,5 @@ replaceAttacher: false
 replaceDns: false
 
 # The name of the CSI attacher's Lease in kube-system, such as external-attacher-leader-ebs-csi-aws-com. hamgr then
-# releases it when its holder dies with a node, instead of waiting for its expiry. See docs/fencing.md.
+# releases it when its holder dies with a node, instead of waiting for its expiry. See docs/reference/fencing.md.
 attacherLease: ""

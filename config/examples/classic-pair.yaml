@@ -1,4 +1,4 @@
-# MariaDB on a shared disk behind a virtual IP, without Kubernetes (docs/local-resources.md).
+# MariaDB on a shared disk behind a virtual IP, without Kubernetes (docs/modes/local-resources.md).
 # `make demo SET=classic` runs it with the sandbox's disk, address and power switch.
 cluster: sandbox
 nodes: [n1, n2]

@@ -1,4 +1,4 @@
-# /etc/drbd.d/r0.res on both nodes of drbd-pair.yaml (docs/drbd.md).
+# /etc/drbd.d/r0.res on both nodes of drbd-pair.yaml (docs/modes/drbd.md).
 resource r0 {
   device /dev/drbd0;
   disk /dev/vdb;

@@ -1,4 +1,4 @@
-# MariaDB on DRBD behind a virtual IP (docs/drbd.md). `make demo SET=drbd` runs it.
+# MariaDB on DRBD behind a virtual IP (docs/modes/drbd.md). `make demo SET=drbd` runs it.
 # Both nodes need drbd-pair.res, and `self-fencing: watchdog` in hamgrd.yaml.
 cluster: sandbox
 nodes: [n1, n2]

@@ -50,7 +50,7 @@ WHEN: Mapping[int, str] = {
     ),
     Exit.INTERRUPTED: "interrupted by Ctrl-C",
 }
-"""When a command ends with which code, for docs/reference-cli.md."""
+"""When a command ends with which code, for docs/reference/cli.md."""
 
 
 def name_of(code: int) -> str:

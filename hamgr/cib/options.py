@@ -1,7 +1,7 @@
 """The options that there are: one table of name, kind, default, who reads it, and what it does.
 
 Everything else that has to know of an option takes it from here: what the cluster file accepts, what `hamgr import`
-takes over or names, the scheduler's and the controller's defaults, and docs/reference-options.md (`make docs`). The
+takes over or names, the scheduler's and the controller's defaults, and docs/reference/options.md (`make docs`). The
 settings of hamgrd.yaml, which concern one machine, are declared in `hamgr.daemon.settings`.
 
 Names, values and defaults are Pacemaker's ("Cluster Options", "Resource Meta-Attributes", "Operation Properties" of
@@ -86,7 +86,7 @@ CLUSTER = _table(
     Option("concurrent-fencing", BOOLEAN, "false", SCHEDULER, "Whether several nodes may be fenced at once."),
     Option("dc-deadtime", DURATION, why_not=_NO_CONTROLLER_TIMES),
     Option("election-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES),
-    Option("enable-acl", BOOLEAN, why_not="access is controlled by the users and roles of etcd and Kubernetes (docs/security.md)"),
+    Option("enable-acl", BOOLEAN, why_not="access is controlled by the users and roles of etcd and Kubernetes (docs/reference/security.md)"),
     Option("enable-startup-probes", BOOLEAN, "true", SCHEDULER, "Whether resources are probed before they are started."),
     Option("fence-remote-without-quorum", BOOLEAN, "false", SCHEDULER, "Whether a partition without quorum may fence remote nodes.", why_not=_NO_REMOTE),
     Option("fencing-action", "reboot|off|poweroff", "reboot", SCHEDULER, "The fencing action that the scheduler requests. The fencing level and the device's `action` determine what is done.", aliases=("stonith-action",)),

@@ -40,7 +40,11 @@ def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> 
             if isinstance(store, PublishedStore):
                 status, is_led = fetch(store)
                 is_alive = is_led and all(each.code != "status-old" for each in status.found)
-                why = "only its published status can be read (docs/security.md)" if is_alive else "it has no leader"
+                why = (
+                    "only its published status can be read (docs/reference/security.md)"
+                    if is_alive
+                    else "it has no leader"
+                )
             elif store.get("leader") is not None or store.read(MEMBERS).entries:
                 stack.pop_all()
                 return store

@@ -67,7 +67,7 @@ def bundle_notes(cluster_file: ClusterFile) -> list[str]:
     """What a running cluster leaves out of the file."""
     return [
         f"bundle {name}: a running cluster ignores it, since hamgr starts no containers on hosts; its counterpart is "
-        "the agent pod (docs/migration.md)"
+        "the agent pod (docs/modes/migration.md)"
         for name in cluster_file.bundles
     ]
 

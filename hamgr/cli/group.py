@@ -95,7 +95,7 @@ def _instead(name: str, known: Sequence[str]) -> str:
     from difflib import get_close_matches
 
     if name in ELSEWHERE:
-        return f": it is `hamgr {ELSEWHERE[name]}` here (docs/migration.md has the others)"
+        return f": it is `hamgr {ELSEWHERE[name]}` here (docs/modes/migration.md has the others)"
     near = get_close_matches(name, known, n=1)
     return f" (did you mean '{near[0]}'?)" if near else ": `hamgr --help-all` lists them"
 

@@ -46,7 +46,7 @@ history, -n NUMBER is the number of entries.
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run a command; returns its exit code (docs/reference-cli.md)."""
+    """Run a command; returns its exit code (docs/reference/cli.md)."""
     from hamgr.api.exits import Exit
 
     if sys.platform == "win32":

@@ -19,7 +19,8 @@ _ASK_S = 2.0
 _BEHIND_S = 20.0  # two renewals; Kubernetes takes 50 s to call a node NotReady
 _ADVICE = (
     "Without etcd's quorum nothing fails over, and a primary whose replica is lost takes no writes. Bring the zone "
-    "back, or see docs/replication.md#zones for how to resume writes with `SET GLOBAL rpl_semi_sync_master_enabled=0`."
+    "back, or see docs/modes/replication.md#zones for how to resume writes with "
+    "`SET GLOBAL rpl_semi_sync_master_enabled=0`."
 )
 
 

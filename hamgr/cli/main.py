@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command; returns its exit code (docs/reference-cli.md)."""
+    """Run one command; returns its exit code (docs/reference/cli.md)."""
     arguments = list(sys.argv[1:] if argv is None else argv)
     simulated = _arguments_of_simulate(arguments)
     if (simulated is None or "--live" in simulated) and _acts_as_plugin(arguments):

@@ -36,9 +36,9 @@ from hamgr.store.store import Store
 _COST = """\
 What a pair costs:
   * Each commit waits for the replica and a synced binary log, so write throughput can fall to a third
-    (docs/performance.md).
+    (docs/reference/performance.md).
   * A commit that is cancelled with KILL in about the first half second of a cut-off can get OK and be lost
-    (docs/replication-safety.md).
+    (docs/modes/replication-safety.md).
   * The replica does not sync its relay log (sync_relay_log: false). If both servers crash, the pair waits for the
     primary's disk.
   * A second disk and a second server. All tables must be InnoDB.

@@ -85,7 +85,10 @@ def of_etcd(alarms: Iterable[str]) -> Iterator[Finding]:
     """etcd's alarms, as a finding. While one is raised leases renew, so somebody leads, but nothing can be written."""
     for name in alarms:
         if name == "FULL":
-            text = "hamgr's Secret is nearly full, and soon takes only fences: switch to profile=etcd (docs/light.md)"
+            text = (
+                "hamgr's Secret is nearly full, and soon takes only fences: "
+                "switch to profile=etcd (docs/reference/light.md)"
+            )
             yield Finding("store-full", text)
             continue
         text = f"etcd has raised the alarm {name}: `etcdctl alarm list`"

@@ -94,7 +94,7 @@ def _check_levels(file: ClusterFile, cib: Cib, primitive: Primitive) -> str:
             option = f", or set {MAX_OVERLAP}" if name_of(primitive.agent) == ADDRESS_AGENT else ""
             return (
                 f"fencing level {levels[0].level} does not remove its address or stop its processes on {node}: "
-                f"add level node with a device, watchdog or manual{option} (docs/local-resources.md)"
+                f"add level node with a device, watchdog or manual{option} (docs/modes/local-resources.md)"
             )
     return ""
 

@@ -41,7 +41,7 @@ class Pin:
         place = self.value if self.attribute == "#uname" else f"nodes with {self.attribute}={self.value}"
         text = (
             f"{self.primitive} can only be promoted on {place}, because DRBD has reported the other copy as stale. "
-            "Reconnect the copies: the resync lifts this restriction (docs/drbd.md)"
+            "Reconnect the copies: the resync lifts this restriction (docs/modes/drbd.md)"
         )
         return Finding("drbd-stale-copy", text, resource=self.primitive)
 

@@ -1,4 +1,4 @@
-"""Keeps a cluster on one store at a time, and moves its keys between the profiles (docs/light.md).
+"""Keeps a cluster on one store at a time, and moves its keys between the profiles (docs/reference/light.md).
 
 A switch has three steps, each safe to repeat. `retire` closes the old store for good. Its daemons then put the keys
 into the record of `profile_choice`. The first daemon of the new profile imports them, and opens its own store last.
@@ -102,7 +102,7 @@ def _explain(choice: Choice, config: StoreConfig) -> str:
         return f"{text} stays out. Finish the switch: `helm upgrade` with `--set profile={choice.profile}`"
     return (
         f"{text} stays out. Set the chart's value back to profile={choice.profile}, and run `kubectl hamgr "
-        f"switch-profile {profile}` before you change it (docs/light.md)"
+        f"switch-profile {profile}` before you change it (docs/reference/light.md)"
     )
 
 

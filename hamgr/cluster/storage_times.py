@@ -16,7 +16,7 @@ Samples = Mapping[str, Mapping[str, tuple[int, ...]]]
 _KEPT = 3
 _OVERDUE_TIMES, _OVERDUE_AT_LEAST_S = 3, 30.0
 _LONGEST_MS = 86_400_000
-_ASSUMED_MS = {  # as in docs/clouds.md
+_ASSUMED_MS = {  # as in docs/reference/clouds.md
     "com.tencent.cloud.csi.cbs": {DETACH: 5000, ATTACH: 5000},
     "disk.csi.azure.com": {DETACH: 20_000, ATTACH: 10_000},
     "ebs.csi.aws.com": {DETACH: 12_000, ATTACH: 6000},

@@ -108,7 +108,7 @@ def why_not_run(agents: Agents, agent: model.Agent) -> str:
         if instead
         else "use ocf:PROVIDER:TYPE, systemd:UNIT, lsb:NAME or a pod"
     )
-    return f"hamgr cannot run {name}; {advice} (docs/migration.md)"
+    return f"hamgr cannot run {name}; {advice} (docs/modes/migration.md)"
 
 
 def agent_of(name: str) -> model.Agent:

@@ -1,4 +1,4 @@
-"""Deposes a leader whose node is lost, before its lease expires. docs/takeover.md has the safety argument."""
+"""Deposes a leader whose node is lost, before its lease expires. docs/develop/takeover.md has the safety argument."""
 
 from __future__ import annotations
 

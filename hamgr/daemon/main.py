@@ -45,7 +45,7 @@ log = structlog.get_logger(__name__)
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; returns its exit code (docs/reference-cli.md)."""
+    """Run the daemon; returns its exit code (docs/reference/cli.md)."""
     options = _parser().parse_args(argv)
     try:
         settings = load_settings(options.config)

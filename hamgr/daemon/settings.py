@@ -60,7 +60,7 @@ def _silence(text: str) -> str:
 
 
 class DaemonSection(Section):
-    """A section of hamgrd.yaml; what stands below a setting is its line in docs/reference-options.md."""
+    """A section of hamgrd.yaml; what stands below a setting is its line in docs/reference/options.md."""
 
     model_config = ConfigDict(use_attribute_docstrings=True)
 
@@ -117,7 +117,7 @@ def _config_map(text: str) -> str:
 
 
 class ConfigurationSection(DaemonSection):
-    """Where the cluster file comes from (docs/gitops.md); the same on every node."""
+    """Where the cluster file comes from (docs/modes/gitops.md); the same on every node."""
 
     from_config_map: Annotated[str, AfterValidator(_config_map)] | None = None
     """The ConfigMap NAMESPACE/NAME that the leader takes it from; unset: operators apply it."""
@@ -195,7 +195,7 @@ class FenceAgentsSection(DaemonSection):
 
 
 class PowerFenceSection(DaemonSection):
-    """Stops the cloud machine of a silent node whose detach hangs (docs/power-fence.md)."""
+    """Stops the cloud machine of a silent node whose detach hangs (docs/reference/clouds.md)."""
 
     enabled: bool = False
     """Whether level `node` follows level `volume`, with the agent `fence_hamgr_cloud`. Set it alike on all nodes."""
@@ -242,7 +242,7 @@ def _expand_name(value: object) -> object:
 
 
 class ExecutorSection(DaemonSection):
-    """What hamgr-execd may run on this node, as root (docs/local-resources.md)."""
+    """What hamgr-execd may run on this node, as root (docs/modes/local-resources.md)."""
 
     agents: tuple[Annotated[AllowedAgent, BeforeValidator(_expand_name)], ...] = ()
     """The allowed agents and units: each a name, or `{agent, params}`. Without any, the executor is off."""
@@ -293,7 +293,7 @@ class Settings(DaemonSection):
     node: DnsName = Field(default_factory=lambda: os.environ.get("HAMGR_NODE") or platform.node().lower())
     """This node's name in Kubernetes; default: $HAMGR_NODE, else the host name."""
     store: Literal["etcd", "kubernetes"] = "etcd"
-    """Where the keys are: in etcd, or in a Secret in `kubernetes.namespace` (docs/light.md)."""
+    """Where the keys are: in etcd, or in a Secret in `kubernetes.namespace` (docs/reference/light.md)."""
     host_access: bool = True
     """Whether hamgrd sees its node's mounts and processes. Without that, it reports nothing about them."""
     replace_dns: bool = False
@@ -307,7 +307,7 @@ class Settings(DaemonSection):
     metrics: MetricsSection = Field(default_factory=MetricsSection)
     web: WebSection = Field(default_factory=WebSection)
     self_fencing: Annotated[Literal["off", "kill", "watchdog"], BeforeValidator(_mode)] = "off"
-    """Whether and how this node stops its own instances when it is cut off (docs/self-fencing.md)."""
+    """Whether and how this node stops its own instances when it is cut off (docs/reference/fencing.md)."""
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
     power_fence: PowerFenceSection = Field(default_factory=PowerFenceSection)

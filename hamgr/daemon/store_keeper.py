@@ -1,4 +1,4 @@
-"""Creates the light profile's store, and brings it back after its Secret was deleted or emptied (docs/light.md)."""
+"""Creates the light profile's store, and restores it if its Secret is deleted or emptied (docs/reference/light.md)."""
 
 from __future__ import annotations
 

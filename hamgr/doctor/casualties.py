@@ -28,7 +28,7 @@ def _check_nodes_for_etcd(facts: Facts) -> Iterator[Finding]:
     if members and (nodes := len(facts.cache.list(NODE))) < len(members):
         text = (
             f"etcd's {len(members)} members need a node each, and the cluster has {nodes}. Add nodes, or use the "
-            "chart's profile=light, which needs two (docs/light.md)"
+            "chart's profile=light, which needs two (docs/reference/light.md)"
         )
         yield Finding("etcd-few-members", text)
 

@@ -54,7 +54,7 @@ def check_replica_sizes(facts: Facts) -> Iterator[Finding]:
                     patch = json.dumps({"spec": {"resources": {"requests": needs}}}, separators=(",", ":"))
                     text = (
                         f"the disk of {replica.id} has {has['storage']} and the primary's has {needs['storage']}, so "
-                        "the replica fills up first. Grow it (docs/replication.md#grow-the-disks): "
+                        "the replica fills up first. Grow it (docs/modes/replication.md#grow-the-disks): "
                         f"`kubectl -n {replica.namespace} patch pvc {claim} -p '{patch}'`"
                     )
                     yield Finding("replica-disk-small", text, resource=replica.id)

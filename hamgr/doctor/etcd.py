@@ -62,11 +62,13 @@ def report_member_down(config: StoreConfig, endpoint: str, down: Mapping[str, st
         return Finding("etcd-member-down", f"etcd member {endpoint} accepts no new connection: {down[endpoint]}")
     risk = "; if another fails, nothing fails over" if total - len(down) <= total // 2 + 1 else ""
     text = f"etcd member {endpoint} is down, which leaves {total - len(down)} of {total}{risk}"
-    return Finding("etcd-member-down", f"{text}. {outlook or 'Check its host and its log (docs/etcd.md)'}")
+    return Finding("etcd-member-down", f"{text}. {outlook or 'Check its host and its log (docs/modes/etcd.md)'}")
 
 
 def find_expiring_certificates(config: StoreConfig) -> Iterator[Finding]:
     if (expiry := find_expiry(config)) < inf:
         day = time.strftime("%Y-%m-%d", time.gmtime(expiry))
-        text = f"a certificate of etcd expires on {day}, and nothing fails over after that. Renew it (docs/etcd.md)"
+        text = (
+            f"a certificate of etcd expires on {day}, and nothing fails over after that. Renew it (docs/modes/etcd.md)"
+        )
         yield Finding("etcd-certificate-expires", text)

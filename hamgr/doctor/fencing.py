@@ -92,6 +92,7 @@ def check_power_fence(facts: Facts) -> Iterator[Finding]:
             "With the chart's value powerFence, hamgr does that" if driver in drivers.STOPPABLE else "See the options"
         )
         text = (
-            f"if a machine hangs, {driver} may not detach its disks until somebody stops it. {remedy} (docs/clouds.md)"
+            f"if a machine hangs, {driver} may not detach its disks until somebody stops it. "
+            f"{remedy} (docs/reference/clouds.md)"
         )
         yield Finding("no-power-fence", text)

@@ -87,7 +87,7 @@ def _suggest_for_attacher(kube: Kube, drivers: Collection[str]) -> Iterator[Valu
     else:
         comment = "Needed only if a CSI attacher in kube-system runs on a single node, and none does."
     yield Value("replaceAttacher", bool(replaceable), comment)
-    lease, comment = _find_lease(kube, drivers) if replaceable else ("", "Optional: see docs/fencing.md.")
+    lease, comment = _find_lease(kube, drivers) if replaceable else ("", "Optional: see docs/reference/fencing.md.")
     yield Value("attacherLease", lease, comment)
 
 
@@ -120,7 +120,7 @@ def _find_lease(kube: Kube, drivers: Collection[str]) -> tuple[str, str]:
         return "", f"{choice}. Without it, a failover can take 15 s longer."
     return found[0], (
         "Saves up to 15 s when the attacher dies. In a rare network fault, you may then have to detach a disk by "
-        'hand (docs/fencing.md); "" avoids that.'
+        'hand (docs/reference/fencing.md); "" avoids that.'
     )
 
 
@@ -128,7 +128,7 @@ def _suggest_power_fence(drivers: Collection[str]) -> Value:
     if known := sorted(STOPPABLE.intersection(drivers)):
         comment = (
             f"Recommended: {some_of(known)} may not detach a disk until a hung machine is stopped. To let hamgr stop "
-            "it, create a cloud role or a Secret with keys, and name it here (docs/power-fence.md)."
+            "it, create a cloud role or a Secret with keys, and name it here (docs/reference/clouds.md)."
         )
         return Value("powerFence", "", comment)
     return Value("powerFence", "", "Stops a hung machine on TKE and EKS. No disk of those clouds was found.")

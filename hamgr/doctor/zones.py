@@ -114,7 +114,7 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
         if len(used) == 1 and replicas:
             text = (
                 f"all instances of {clone} are in zone {used[0].name}, so no replica survives its loss. A zonal disk "
-                "cannot move: give a replica a new claim (docs/replication.md#zones)"
+                "cannot move: give a replica a new claim (docs/modes/replication.md#zones)"
             )
             yield Finding("set-in-one-zone", text, resource=clone)
         for zone in used if len(used) > 1 else ():

@@ -1,4 +1,4 @@
-"""What hamgr knows about CSI drivers. docs/fencing.md ("Trusted drivers") says what was read in their sources."""
+"""What hamgr knows about CSI drivers. docs/reference/fencing.md ("Trusted drivers") cites their sources."""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ class LevelSpec:
     """A fencing level.
 
     phases: what a fence goes through, in order; after PROVED the old writer cannot write any more.
-    happens, proves, leaves_open: for docs/fencing.md; `hamgr fence --dry-run` prints `proves`.
+    happens, proves, leaves_open: for docs/reference/fencing.md; `hamgr fence --dry-run` prints `proves`.
     unfit: why it could not prove anything about this target; None: it could.
     isolation: how it proves the node off; None: its phases prove something about pods or disks alone.
     reasons: sentences for the codes of its own (see `hamgr.fencer.reasons`).

@@ -20,7 +20,7 @@ def imported_alert(ledger: Ledger, alert: model.Alert) -> Raw:
         return {}
     ledger.notes.append(
         f"{owner}: {alert.path} has to be on each node that may lead, and its directory in hamgrd.yaml there "
-        "(alerts: directories); it is called once for each event, by the leader (docs/alerts.md)"
+        "(alerts: directories); it is called once for each event, by the leader (docs/reference/alerts.md)"
     )
     raw: Raw = {"id": alert.id, "path": alert.path, **ledger.take_description(alert.id)}
     if set(alert.select) != set(_USUAL):

@@ -28,14 +28,14 @@ _INSTEAD = {
     "ipmilan": "fence_ipmilan",
     "wti_nps": "fence_wti",
 }
-_SHARED_DISK = "let each node fence itself: self-fencing in hamgrd.yaml and level watchdog (docs/fencing.md)"
+_SHARED_DISK = "let each node fence itself: self-fencing in hamgrd.yaml and level watchdog (docs/reference/fencing.md)"
 _ADVICE = {
     "external/sbd": _SHARED_DISK,
-    "meatware": "level manual asks a person (docs/fencing.md)",
+    "meatware": "level manual asks a person (docs/reference/fencing.md)",
     **dict.fromkeys(
         ("external/ssh", "ssh", "suicide", "null"),
         "it depends on the node being fenced, and a node that hangs does not answer: choose a level that confirms the "
-        "node is off (docs/fencing.md)",
+        "node is off (docs/reference/fencing.md)",
     ),
 }
 _FENCE_AGENT = re.compile(r"fence_[a-z0-9_]+\Z")
@@ -57,7 +57,7 @@ def imported_fencing(ledger: Ledger, cib: model.Cib) -> Raw:
     elif raw.get("devices"):
         ledger.notes.append(
             "fencing: the devices are imported, but no level uses them unless the topology does; "
-            "choose levels (volume, node, watchdog, manual): docs/fencing.md"
+            "choose levels (volume, node, watchdog, manual): docs/reference/fencing.md"
         )
     return raw
 

@@ -110,7 +110,7 @@ def _bundle(ledger: Ledger, bundle: model.Bundle) -> Raw:
     ledger.resources.add(bundle.id)
     ledger.notes.append(
         f"bundle {bundle.id}: hamgr starts no containers by {bundle.technology}, so a running cluster ignores it; its "
-        "counterpart is the agent pod (docs/migration.md)"
+        "counterpart is the agent pod (docs/modes/migration.md)"
     )
     raw: Raw = {"bundle": bundle.id, **ledger.take_description(bundle.id), "technology": bundle.technology}
     add(raw, "container", dict(bundle.container))

@@ -122,7 +122,10 @@ def volume_of(pv: Mapping[str, Any]) -> Volume:
 def attachable_volume_of(pv: Mapping[str, Any]) -> Volume:
     """Return a disk that hamgr may attach itself, as it does for resources. Raises UnusableVolume."""
     if (volume := volume_of(pv)).may_bypass_csi:
-        text = f"PersistentVolume {name_of(pv)} is a qcloudCbs volume, which only `protect` takes (docs/clouds.md)"
+        text = (
+            f"PersistentVolume {name_of(pv)} is a qcloudCbs volume, "
+            "which only `protect` takes (docs/reference/clouds.md)"
+        )
         raise UnusableVolume(422, "UnusableVolume", text)
     return volume
 

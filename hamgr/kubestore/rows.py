@@ -108,5 +108,5 @@ def _refuse(written: Collection[str], size: int, limit: int) -> StoreFull:
     keys = ", ".join(sorted(key for key in written if key != "writes")[:3])
     return StoreFull(
         f"cannot write {keys}: the store would take {size // 1000} kB, and the light profile allows {limit // 1000} kB "
-        "for that, to keep room for fences. Use a smaller cluster file, or the profile etcd (docs/light.md)"
+        "for that, to keep room for fences. Use a smaller cluster file, or the profile etcd (docs/reference/light.md)"
     )

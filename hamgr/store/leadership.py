@@ -172,7 +172,8 @@ class Leadership:
     def depose(self, leader: Entry, last_write: int) -> bool:
         """End another daemon's term, unless it has written since `last_write`. Return whether nobody leads now.
 
-        The caller must know that nothing depends on the rest of that lease (docs/takeover.md). Raises StoreError.
+        The caller must know that nothing depends on the rest of that lease (docs/develop/takeover.md).
+        Raises StoreError.
         """
         result = self._store.transact(
             compares={LEADER: leader.mod_revision, WRITES: last_write},

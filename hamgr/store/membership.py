@@ -66,7 +66,7 @@ class MemberInfo:
     since: float = field(default_factory=time.time)
     leaving: bool = False
     heartbeats: str = ""
-    early_takeover: bool = False  # it may be deposed, and may succeed a deposed leader (docs/takeover.md)
+    early_takeover: bool = False  # it may be deposed, and may succeed a deposed leader (docs/develop/takeover.md)
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> MemberInfo:

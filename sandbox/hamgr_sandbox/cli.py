@@ -34,7 +34,7 @@ from hamgr_sandbox.processes import StillAlive
 def sandbox(context: click.Context, directory: Path | None) -> None:
     """Run an embedded cluster: real etcd, a stand-in or real Kubernetes, nodes that can be crashed and cut off.
 
-    Faults say how to undo them. What is real, and what is not: docs/sandbox.md.
+    Faults say how to undo them. What is real, and what is not: docs/develop/sandbox.md.
 
     Exit codes: 0 done; 1 refused; 64 usage; 68 no such node or program; 69 something needed is not there;
     77 not permitted; 78 damaged or wrong configuration; 105 no such pod or disk; 124 not ready in time.

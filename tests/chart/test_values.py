@@ -23,7 +23,7 @@ ROOT = Path(__file__).parents[2]
 CHART = ROOT / "config/chart"
 EXAMPLES = [
     text
-    for page in ("alerts.md", "reference-values.md", "gitops.md")
+    for page in ("reference/alerts.md", "reference/values.md", "modes/gitops.md")
     for text in re.findall(r"```yaml\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
 ]
 

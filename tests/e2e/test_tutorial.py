@@ -10,9 +10,10 @@ import pytest
 from fixtures.manual import ROOT, SHOULD_WRITE, list_commands, write_output
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
-PAGE = ROOT / "docs/tutorial.md"
+PAGE = ROOT / "docs/develop/tutorial.md"
 TASK_PAGES = [
-    ROOT / f"docs/{name}.md" for name in ("protect", "adopt", "operations", "monitoring", "nodes", "templates")
+    ROOT / f"docs/{name}.md"
+    for name in ("protect", "modes/adopt", "modes/operations", "reference/monitoring", "reference/nodes", "modes/pods")
 ]
 SEPARATOR = "end-of-block\n"
 SET_PASSWORD = "export MYSQL_PWD=change-me\n"
@@ -81,7 +82,7 @@ def make_query(service, sql):
 
 def test_the_replication_page(tmp_path):
     """The rows are counted after both disks were replaced."""
-    page = ROOT / "docs/replication.md"
+    page = ROOT / "docs/modes/replication.md"
     start = f'hamgr sandbox up\neval "$(hamgr sandbox env)"\n{SET_PASSWORD}'
     set_up, settle, show, switch_over, show_claims, stop_1, replace_1, stop_0, replace_0, grow = list_commands(page)
     fill, count = make_query("mariadb-rw", FILL), make_query("mariadb-rw", COUNT)
@@ -112,7 +113,7 @@ def test_the_replication_page(tmp_path):
 
 def test_the_backup_page(tmp_path):
     """The rows are dropped twice: the dump restores them for the snapshot, which restores them again."""
-    page = ROOT / "docs/backup.md"
+    page = ROOT / "docs/reference/backup.md"
     start = f"{list_commands(PAGE)[0]}{SET_PASSWORD}hamgr protect deployment/mariadb --yes\n"
     dump, load, *restore_disk = list_commands(page)
     fill, drop, count = (make_query("mariadb", sql) for sql in (FILL, "DROP DATABASE shop", COUNT))

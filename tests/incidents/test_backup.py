@@ -1,4 +1,4 @@
-"""The dump and the restore of docs/backup.md, through the Services of a pair."""
+"""The dump and the restore of docs/reference/backup.md, through the Services of a pair."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
 from hamgr_sandbox.examples import REPLICATED
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(900)]
-PAGE = ROOT / "docs/backup.md"
+PAGE = ROOT / "docs/reference/backup.md"
 
 
 def test_a_pair_is_restored_from_its_backup(tmp_path):

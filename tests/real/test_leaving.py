@@ -121,7 +121,9 @@ def test_one_node_after_the_other_is_cordoned_and_drained(stage, order):
 
 
 def test_both_nodes_are_drained_at_once_with_the_manuals_budget(stage):
-    stage.kubectl(*re.search("(?m)^kubectl (.* create pdb .*)", (ROOT / "docs/nodes.md").read_text())[1].split())
+    stage.kubectl(
+        *re.search("(?m)^kubectl (.* create pdb .*)", (ROOT / "docs/reference/nodes.md").read_text())[1].split()
+    )
     stage.drain(*stage.await_pair(), at_once=True)
 
 

@@ -22,7 +22,7 @@ from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = [pytest.mark.long(reason="installs, crashes, upgrades and uninstalls a cluster"), pytest.mark.timeout(900)]
 
-README, INSTALL, UPGRADE = ROOT / "README.md", ROOT / "docs/install.md", ROOT / "docs/upgrade.md"
+README, INSTALL, UPGRADE = ROOT / "README.md", ROOT / "docs/install.md", ROOT / "docs/reference/upgrade.md"
 DATABASE = "shop/deployment/mariadb"
 
 

@@ -9,7 +9,7 @@ from fixtures.protected_cluster import ProtectedCluster
 
 pytestmark = [pytest.mark.long(reason="installs the chart on a cluster of its own"), pytest.mark.timeout(900)]
 
-INSTALL, ETCD, GITOPS = (ROOT / f"docs/{name}.md" for name in ("install-etcd", "etcd", "gitops"))
+ETCD, GITOPS = ROOT / "docs/modes/etcd.md", ROOT / "docs/modes/gitops.md"
 
 
 @pytest.fixture(scope="module")
@@ -27,13 +27,13 @@ def reader(cluster):
     made = Reader(cluster)
     gitops_values = re.search(r"(?s)```yaml\n(settings:.*?)```", GITOPS.read_text())[1]
     made.values.write_text(f"profile: etcd\n{(ROOT / 'sandbox/chart-values.yaml').read_text()}{gitops_values}")
-    made.run(INSTALL, "helm install")
+    made.run(ETCD, "helm install")
     cluster.await_hamgr()
     return made
 
 
 def test_the_etcd_profile_runs_six_pods_with_three_healthy_members(reader):
-    assert reader.run(INSTALL, "get pods").count("Running") == 6
+    assert reader.run(ETCD, "get pods").count("Running") == 6
     assert reader.run(ETCD, "endpoint health").count("true") == 3
 
 

@@ -1,4 +1,4 @@
-"""Compares the scheduler with Pacemaker's regression cases. The corpus is optional: see docs/contributing.md."""
+"""Compares the scheduler with Pacemaker's regression cases. The corpus is optional (docs/develop/contributing.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prove that a lost master can acknowledge no more writes. docs/fencing.md has the argument.
+"""Prove that a lost master can acknowledge no more writes. docs/reference/fencing.md has the argument.
 
 An attempt is recorded before the first replica is stopped. Whatever could let the master acknowledge again erases that
 entry first, so an entry that is still there after the last replica has stopped is a proof.

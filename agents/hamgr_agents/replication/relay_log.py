@@ -1,6 +1,7 @@
 """Let a replica acknowledge without syncing its relay log, and decide when that log can be trusted.
 
-docs/replication-safety.md has the argument. Every server starts with sync_relay_log=1, and only `keep_relay_mode` sets
+docs/modes/replication-safety.md has the argument.
+Every server starts with sync_relay_log=1, and only `keep_relay_mode` sets
 `UNSYNCED`. So that value proves that the server's process, and with it the host's page cache and the mount, has lived
 since then. A replica that is on record as unsynced and has another value may have lost what it acknowledged.
 """

@@ -26,7 +26,7 @@ _SIDECAR_RETRY_S = 120.0
 _STALLED_S = 0.2  # on a busy primary some commit waits all the time
 _SYNC_COST = (
     "replicas sync every event, which can cut write throughput to a fraction; the parameter `sync_relay_log: false` "
-    "avoids that (docs/replication.md)"
+    "avoids that (docs/modes/replication.md)"
 )
 _UNGUARDED = "so a KILL during a failover can lose acknowledged writes"
 

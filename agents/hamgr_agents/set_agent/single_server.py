@@ -51,7 +51,7 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     except (KubeError, KeyError, ValueError) as error:
         return ActionResult(Ocf.ERR_GENERIC, said(error))
     except (pymysql.MySQLError, OSError) as error:
-        remedy = "Give the account the privileges in docs/replication.md#accounts"
+        remedy = "Give the account the privileges in docs/modes/replication.md#accounts"
         if is_refused_login(error):
             remedy = "The template must give the account's current password, and the account must accept remote logins"
         elif is_silence(error):

@@ -1,6 +1,6 @@
 # Optional: lets only hamgr's pods use its databases' claims (Kubernetes 1.30 or newer). hamgr starts nothing
 # while another pod uses the disk, but only this policy keeps a later pod on the same node from mounting it.
-# docs/pods.md, "Other users of a disk". The claims are the keys of a ConfigMap in each namespace that has some.
+# docs/modes/pods.md, "Other users of a disk". The claims are the keys of a ConfigMap in each namespace that has some.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

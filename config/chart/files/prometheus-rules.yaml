@@ -1,5 +1,5 @@
 # Alerts for Prometheus: `rule_files` of its configuration, or monitoring.enabled of the Helm chart. One `job` is one cluster.
-# Only the leader exports cluster metrics, so each alert fires once. See docs/troubleshooting.md for the remedies.
+# Only the leader exports cluster metrics, so each alert fires once. See docs/reference/warnings.md for the remedies.
 groups:
   - name: hamgr
     rules:

@@ -1,4 +1,4 @@
-# Reduces hamgrd's rights to those of `hamgr protect` (docs/security.md). The chart's value protectOnly installs this.
+# Reduces hamgrd's rights to those of `hamgr protect` (docs/reference/security.md). The chart's value protectOnly installs this.
 # Without the chart, apply it after rbac.yaml, whose last Role it replaces. Repeat the Role for each namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,5 +1,5 @@
 # The permissions of hamgrd. Apply them, then create a kubeconfig for the ServiceAccount `hamgrd`
-# (docs/install-systemd.md). Repeat the Role and its binding for each namespace with resources.
+# (docs/modes/systemd.md). Repeat the Role and its binding for each namespace with resources.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -57,11 +57,11 @@ Under `helm template` they stay in the manifest, because Argo CD would prune tho
 {{- with dig "data" (printf "%v_profile" .Values.cluster) "" $secret }}
 {{- $recorded := (b64dec . | fromJson).profile }}
 {{- if ne $recorded $wanted }}
-{{- fail (printf "this cluster uses profile=%s: to change that, first run `kubectl hamgr switch-profile %s` (docs/light.md)" $recorded $wanted) }}
+{{- fail (printf "this cluster uses profile=%s: to change that, first run `kubectl hamgr switch-profile %s` (docs/reference/light.md)" $recorded $wanted) }}
 {{- end }}
 {{- else }}
 {{- if and (eq $wanted "light") (lookup "apps/v1" "DaemonSet" .Release.Namespace .Release.Name) (lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace (toString .Values.cluster)) }}
-{{- fail "upgrade with profile=etcd first, then run `kubectl hamgr switch-profile light` (docs/light.md)" }}
+{{- fail "upgrade with profile=etcd first, then run `kubectl hamgr switch-profile light` (docs/reference/light.md)" }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- else if regexMatch "^arn:aws[-a-z]*:iam::[0-9]+:role/.+$" $value }}aws
 {{- else if regexMatch "^qcs::cam::uin/[0-9]+:role(Name)?/.+$" $value }}tencent
 {{- else if $value }}
-{{- fail "powerFence must be secret/NAME, arn:aws:iam::ACCOUNT:role/NAME or qcs::cam::uin/ACCOUNT:roleName/NAME (docs/clouds.md)" }}
+{{- fail "powerFence must be secret/NAME, arn:aws:iam::ACCOUNT:role/NAME or qcs::cam::uin/ACCOUNT:roleName/NAME (docs/reference/clouds.md)" }}
 {{- end }}
 {{- end }}
 

@@ -39,7 +39,7 @@ What the cluster lacks for the chart's etcd. Lookups find nothing under `helm te
 {{- with $installed }}
 {{- $had := (first .spec.volumeClaimTemplates).spec.storageClassName | default "" }}
 {{- if and (ne $had $wanted) $bound }}
-{{- fail (printf "etcd.storageClass is %q, but etcd was installed with %q: to change it, start a new etcd (docs/etcd.md)" $wanted $had) }}
+{{- fail (printf "etcd.storageClass is %q, but etcd was installed with %q: to change it, start a new etcd (docs/modes/etcd.md)" $wanted $had) }}
 {{- else if ne $had $wanted }}
 {{- $stale = prepend $stale (printf "statefulset/%s" $name) }}
 {{- end }}
@@ -86,7 +86,7 @@ What the cluster lacks for the chart's etcd. Lookups find nothing under `helm te
 {{- if and (lookup "v1" "Namespace" "" "kube-system") (lt (int $nodes) (int .Values.etcd.members)) }}
 
 WARNING: etcd's {{ .Values.etcd.members }} members need a node each, and {{ $nodes }} can run one. The loss of a node can end etcd's quorum,
-and then nothing fails over. Add nodes, or use profile=light, which needs only two (docs/light.md).
+and then nothing fails over. Add nodes, or use profile=light, which needs only two (docs/reference/light.md).
 {{- end }}
 {{- with include "hamgr.etcdClass" . }}
 {{- $class := lookup "storage.k8s.io/v1" "StorageClass" "" . }}

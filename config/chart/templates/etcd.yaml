@@ -5,7 +5,7 @@
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $installed := len (regexFindAll (printf "%s-[0-9]+=https" $name) (toJson (first .spec.template.spec.containers).command) -1) }}
 {{- if ne $installed $members }}
-{{- fail (printf "etcd.members is %d, but etcd was installed with %d: to change it, start a new etcd (docs/etcd.md)" $members $installed) }}
+{{- fail (printf "etcd.members is %d, but etcd was installed with %d: to change it, start a new etcd (docs/modes/etcd.md)" $members $installed) }}
 {{- end }}
 {{- /* Kubernetes restarts the last member first, even while another one is down. */}}
 {{- $last := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name (sub $members 1)) }}

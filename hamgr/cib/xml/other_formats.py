@@ -8,7 +8,7 @@ _FORMATS = (
     (
         r'(- )?[{ ]*"?apiVersion"? *:',
         "This is a Kubernetes manifest, not a CIB: apply it with `kubectl apply -f`, then run "
-        "`hamgr adopt deployment/NAME` (docs/adopt.md).",
+        "`hamgr adopt deployment/NAME` (docs/modes/adopt.md).",
     ),
     (
         r"([$#] )?(sudo )?(/usr/sbin/)?pcs ",

@@ -92,7 +92,7 @@ class ConfigMapSource:
         except Forbidden as error:
             self._refuse(f"hamgrd may not read it: {error.message}", None)
         except StoreAuthError as error:
-            self._refuse(f"{error} (docs/gitops.md)", found)
+            self._refuse(f"{error} (docs/modes/gitops.md)", found)
         except (Refused, StoreFull) as why:
             self._refuse(str(why), found)
         except CompareFailed:

@@ -57,13 +57,13 @@ class Executors:
         """Yield what the executors report about their instances."""
         for node in sorted(self.present.copy().keys() & self.reports.copy().keys()):
             for instance, why in self.reports[node].drbd_hazards.items():
-                text = f"DRBD resource {instance} on {node}: {why} (docs/drbd.md)"
+                text = f"DRBD resource {instance} on {node}: {why} (docs/modes/drbd.md)"
                 yield Finding("drbd-unsafe", text, resource=instance, node=node)
             for instance, is_cut_off in self.reports[node].drbd_cut_off.items():
                 if is_cut_off and instance not in pinned:
                     text = (
                         f"DRBD resource {instance} on {node} is disconnected, and no constraint prevents its "
-                        f"promotion: if the other copy is primary, run `drbdadm outdate` on {node} (docs/drbd.md)"
+                        f"promotion: if the other copy is primary, run `drbdadm outdate` on {node} (docs/modes/drbd.md)"
                     )
                     yield Finding("drbd-unsafe", text, resource=instance, node=node)
             for instance, why in self.reports[node].refused_calls.items():

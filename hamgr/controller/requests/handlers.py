@@ -66,7 +66,7 @@ log = structlog.get_logger(__name__)
 
 
 def exit_code_of(error: KubeError) -> int:
-    """What a command ends with when the API server has not done what was asked of it (docs/reference-cli.md)."""
+    """What a command ends with when the API server has not done what was asked of it (docs/reference/cli.md)."""
     if isinstance(error, Unavailable):
         return Exit.UNAVAILABLE
     return Exit.NO_PERMISSION if isinstance(error, Unauthorized | Forbidden) else Exit.ERROR

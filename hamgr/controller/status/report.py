@@ -536,7 +536,7 @@ class Reporter:
             if (promise := self._observations.promise(node)) is None:
                 text = (
                     f"level watchdog is configured for {node}, whose hamgrd does not have self-fencing enabled: set "
-                    "self-fencing there (docs/self-fencing.md)"
+                    "self-fencing there (docs/reference/fencing.md)"
                 )
                 yield Finding("no-self-fence", text, node=node)
             elif node in self._executors.declared and not promise.resets:

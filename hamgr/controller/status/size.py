@@ -45,7 +45,7 @@ def _abridge_notices(notices: Iterable[dict[str, Any]]) -> Iterator[dict[str, An
     counts = Counter[str]()
     for notice in notices:
         counts[code := notice["code"]] += 1
-        yield notice if counts[code] <= MOST_OF_A_KIND else notice | {"text": f"{code} (docs/reference-doctor.md)"}
+        yield notice if counts[code] <= MOST_OF_A_KIND else notice | {"text": f"{code} (docs/reference/doctor.md)"}
 
 
 def _cut_texts(value: Any) -> Any:

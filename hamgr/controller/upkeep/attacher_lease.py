@@ -1,4 +1,7 @@
-"""Releases the Lease of a CSI attacher that died with a node, and names that wait. docs/fencing.md has the argument."""
+"""Releases the Lease of a CSI attacher that died with a node, and names that wait.
+
+docs/reference/fencing.md has the argument.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """What must be true after a schedule, whatever it was: each rule is a pure function of the evidence.
 
-The rules are the invariants of docs/guarantees.md; a finding names the rule that was broken and what shows it.
+The rules are the invariants of docs/reference/guarantees.md; a finding names the broken rule and what shows it.
 """
 
 from __future__ import annotations

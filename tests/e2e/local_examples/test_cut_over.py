@@ -1,4 +1,4 @@
-"""The cut-over of docs/migration.md, from a running Pacemaker pair."""
+"""The cut-over of docs/modes/migration.md, from a running Pacemaker pair."""
 
 import re
 

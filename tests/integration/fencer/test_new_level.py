@@ -1,4 +1,4 @@
-"""A fencing level is one file: the one that docs/contributing.md shows is found, configured, planned, run and told."""
+"""A fencing level is one file: the one in docs/develop/contributing.md is found, configured, planned, run and told."""
 
 from __future__ import annotations
 

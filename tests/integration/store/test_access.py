@@ -290,8 +290,8 @@ def test_a_user_is_harmless_where_etcd_has_no_users(tls_server: EtcdServer, cert
 
 
 def documented_commands() -> list[list[str]]:
-    """The commands of docs/security.md that make roles and users."""
-    text = (Path(__file__).parents[3] / "docs/security.md").read_text()
+    """The commands of docs/reference/security.md that make roles and users."""
+    text = (Path(__file__).parents[3] / "docs/reference/security.md").read_text()
     block = text.split("## etcd users")[1].split("```")[1]
     return [line.split() for line in block.strip().splitlines()]
 

@@ -97,7 +97,7 @@ def dashboard() -> list[str]:
 
 
 def page() -> list[str]:
-    text = (ROOT / "docs/monitoring.md").read_text()
+    text = (ROOT / "docs/reference/monitoring.md").read_text()
     return [line for line in text.splitlines() if line.startswith("| `hamgr_")]
 
 

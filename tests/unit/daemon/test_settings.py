@@ -25,7 +25,7 @@ from hamgr.daemon.settings import (
 )
 from hamgr.execd import service
 
-PAGE = Path(__file__).parents[3] / "docs/reference-options.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/options.md"
 MINIMAL = "cluster: shop\nnode: n1\netcd: {endpoints: ['http://127.0.0.1:2379']}\n"
 LIGHT = "cluster: shop\nstore: kubernetes\n"
 

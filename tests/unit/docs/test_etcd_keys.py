@@ -1,4 +1,4 @@
-"""Every key that hamgr uses in etcd is in the table of docs/reference-store.md, and no other."""
+"""Every key that hamgr uses in etcd is in the table of docs/develop/store.md, and no other."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WHOLE_KEYS = {
 
 def documented() -> set[str]:
     """The keys of the table, without what stands in capitals for a name."""
-    section = (ROOT / "docs/reference-store.md").read_text().partition("## Keys")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/develop/store.md").read_text().partition("## Keys")[2].partition("\n## ")[0]
     cells = [line.split("|")[1] for line in section.splitlines() if line.startswith("| `")]
     return {re.sub(r"[A-Z].*", "", key) for cell in cells for key in re.findall(r"`([^`]+)`", cell)}
 

@@ -5,7 +5,7 @@ from importlib import import_module
 import pytest
 from fixtures.manual import ROOT
 
-CHART = ROOT / "docs/failover.svg"
+CHART = ROOT / "docs/images/failover.svg"
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ def list_anchors(page):
 
 def test_relative_links_resolve():
     broken = []
-    for page in (*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")):
+    for page in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")):
         for path, anchor in re.findall(r"\]\(([\w./-]*)#?([\w-]*)\)", page.read_text()):
             target = page.parent / path if path else page
             if not target.exists() or (anchor and anchor not in list_anchors(target)):
@@ -23,13 +23,5 @@ def test_relative_links_resolve():
 
 def test_finding_codes_are_explained():
     source = "".join(file.read_text() for file in (ROOT / "hamgr").rglob("*.py"))
-    manual = (ROOT / "docs/troubleshooting.md").read_text() + (ROOT / "docs/reference-doctor.md").read_text()
+    manual = (ROOT / "docs/reference/warnings.md").read_text() + (ROOT / "docs/reference/doctor.md").read_text()
     assert {code for code in re.findall(r'Finding\(\s*"([a-z-]+)"', source) if f"`{code}`" not in manual} == set()
-
-
-def test_each_page_outside_the_short_path_says_whom_it_is_for():
-    short_path = {"install", "protect", "daily", "troubleshooting", "clouds"}
-    pages = [page for page in ROOT.glob("docs/*.md") if page.stem not in short_path]
-    assert [
-        page.name for page in pages if not re.search(r"(?m)\A(<!--.*\n)?# .*\n\n\*For .*\*$", page.read_text())
-    ] == []

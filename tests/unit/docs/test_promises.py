@@ -1,4 +1,4 @@
-"""The table of promises in docs/guarantees.md names tests that exist, and no promise stands there without one."""
+"""Each promise in the table of docs/reference/guarantees.md names a test that exists."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ TEST = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
 
 def rows() -> list[list[str]]:
     """The cells of each row: promise, what backs it, what it does not cover."""
-    section = (ROOT / "docs/guarantees.md").read_text().partition(TITLE)[2].partition("\n## ")[0]
+    section = (ROOT / "docs/reference/guarantees.md").read_text().partition(TITLE)[2].partition("\n## ")[0]
     table = [line for line in section.splitlines() if line.startswith("|")]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in table[2:]]
 

@@ -1,4 +1,4 @@
-"""The patches in docs/contributing.md, applied to a copy of the source, are all there is to do for a small addition."""
+"""The patches in docs/develop/contributing.md, applied to a copy of the source, suffice for a small addition."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Each verb of `hamgr` has its row in docs/reference-cli.md, and in docs/migration.md what it was called before."""
+"""Each verb of `hamgr` has its row in docs/reference/cli.md, and in docs/modes/migration.md its name in Pacemaker."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from hamgr.api.requests import VERBS as ORDERS
 from hamgr.cli.verbs import VERBS
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = DOCS / "reference-cli.md"
+PAGE = DOCS / "reference/cli.md"
 
 
 @pytest.mark.parametrize("verb", [*VERBS, *ORDERS, "sandbox", "simulate"])
@@ -23,6 +23,6 @@ def test_it_is_in_the_table(verb: str) -> None:
 
 @pytest.mark.parametrize("verb", [*VERBS, *ORDERS, "sandbox", "simulate"])
 def test_whoever_comes_from_pacemaker_finds_it(verb: str) -> None:
-    section = (DOCS / "migration.md").read_text().partition("## Verbs\n")[2].partition("\n## ")[0]
+    section = (DOCS / "modes/migration.md").read_text().partition("## Verbs\n")[2].partition("\n## ")[0]
     rows = [line.split(" | ")[1] for line in section.splitlines() if line.startswith("| ")]
     assert verb in {word for row in rows for code in re.findall(r"`([^`]+)`", row) for word in code.split()[:2]}

@@ -43,7 +43,7 @@ def test_what_nobody_has_set() -> None:
 
 
 def test_the_drivers_that_are_trusted_unasked_are_those_that_the_page_names() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "clouds.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/reference/clouds.md").read_text()
     named = set(re.findall(r"\| \w+ \| `([a-z.]+)` \|", page))
     assert named | {"disk.sandbox.hamgr.io"} == DEFAULT_DRIVERS
 

@@ -1,4 +1,4 @@
-"""An account that is not root looks after a set: with the rights that docs/replication.md names, and no others."""
+"""An account that is not root looks after a set, with only the rights that docs/modes/replication.md names."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from hamgr.kube.objects import SECRET
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
-DOCS = Path(__file__).parents[4] / "docs/replication.md"
+DOCS = Path(__file__).parents[4] / "docs/modes/replication.md"
 ACCOUNT = ("keeper", "PASSWORD")
 
 
