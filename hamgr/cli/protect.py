@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
@@ -28,12 +29,13 @@ from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
 from hamgr.cli.printed_steps import render_patches
+from hamgr.cli.protect_fix import Fix
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.status import fetch_checked
 from hamgr.fencer.observe import node_seen
 from hamgr.fencer.unfence import unfence_by_order
 from hamgr.kube.connection import find_namespace
-from hamgr.kube.errors import NotFound
+from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.sick_taint import find_sick_taint
@@ -91,9 +93,11 @@ def _report(output: str, text: str, **document: object) -> int:
     return Exit.OK
 
 
-def _render_problems(diagnosis: Diagnosis) -> str:
+def _render_problems(diagnosis: Diagnosis, fix: Fix) -> str:
     """Show the checks that have found something, and only count the others."""
-    found = tuple(each for each in diagnosis.checks if each.findings)
+    found = tuple(
+        replace(each, findings=tuple(map(fix.shorten, each.findings))) for each in diagnosis.checks if each.findings
+    )
     skipped = sum(bool(each.skipped) for each in diagnosis.checks if not each.findings)
     counts = f"Checks passed: {len(diagnosis.checks) - len(found) - skipped}; skipped: {skipped}."
     return f"{render_diagnosis(Diagnosis(found))}\n{counts} `hamgr doctor` lists them.".lstrip()
@@ -134,6 +138,17 @@ def _may_set_recreate(kind: Kind, obj: Obj, name: str, *, is_asked: bool) -> boo
     return not is_rolling_out(obj)
 
 
+def _apply_with_fix(kube: Kube, patch: Patch, fix: Fix) -> None:
+    """Send the patch only to the workload for which it was made: it may have changed while the questions waited."""
+    now = _read_object(kube, fix.name, "")[1]
+    replace(fix, obj=now).check(is_dry_run=False)
+    if all(now["metadata"].get(key) == fix.obj["metadata"].get(key) for key in ("uid", "generation")):
+        metadata = patch.body["metadata"] | {"resourceVersion": now["metadata"]["resourceVersion"]}
+        with suppress(Conflict):
+            return patch._replace(body=patch.body | {"metadata": metadata}).apply(kube)
+    raise CommandError(f"{fix.name} has changed since it was checked: run this command again")
+
+
 def _tell_leader(where: Target, name: str) -> bool:
     """Announce the end of a protection. Return False if no leader has heard it."""
     with suppress(CommandError, StoreError), closing(open_store(where)) as store:
@@ -156,6 +171,11 @@ def _tell_leader(where: Target, name: str) -> bool:
     is_flag=True,
     help="Also set a Deployment's strategy to Recreate, so that an upgrade never has two pods on its disk.",
 )
+@click.option(
+    "--fix",
+    is_flag=True,
+    help="Also apply the doctor's patches as one change. This restarts the database once.",
+)
 @click.pass_context
 def protect(
     ctx: click.Context,
@@ -168,11 +188,12 @@ def protect(
     allow_replicas: bool,
     output: str,
     recreate: bool = False,
+    fix: bool = False,
 ) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
-    This checks the workload, sets the label hamgr.io/protect=true, and says whether it can fail over. Nothing restarts,
-    and Kubernetes keeps running the pods.
+    This checks the workload, sets the label hamgr.io/protect=true, and says whether it can fail over. Kubernetes keeps
+    running the pods. Nothing restarts, unless you pass --fix.
     """
     where = target(ctx) or Target()
     with open_as_user(where) as kube, ExitStack() as stack:
@@ -191,7 +212,8 @@ def protect(
             diagnosis = ask_through(store, order, DIAGNOSIS_S)
             if own := rehearse_as_caller(where, diagnosis.findings):
                 diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(own))))
-        click.echo(f"{_render_problems(diagnosis)}\n", err=True)
+        offer = Fix(name, kind, obj)
+        click.echo(f"{_render_problems(diagnosis, offer)}\n", err=True)
         if not diagnosis.passed:
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                 click.echo(f"{script}\n", err=True)
@@ -201,19 +223,30 @@ def protect(
         annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
         annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})
         metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
-        sets_strategy = may_recreate and recreate
+        if fix:
+            offer.check(is_dry_run=dry_run)
+        fixes = fix and bool(offer.codes)
+        sets_strategy = may_recreate and (recreate or (fix and not is_diskless))
         if not dry_run:
             also = " and the strategy Recreate" if sets_strategy else ""
-            confirm(f"Set the label {LABEL_PROTECT}=true{also} on {name}? Nothing restarts.", yes)
-            if may_recreate and not (recreate or yes or is_diskless):
+            question = f"Set the label {LABEL_PROTECT}=true{also} on {name}"
+            if fixes:
+                click.echo(offer.describe(), err=True)
+            confirm(f"{question}, and apply this patch?" if fixes else f"{question}? Nothing restarts.", yes)
+            if may_recreate and not (sets_strategy or yes or is_diskless):
                 sets_strategy = click.confirm(_OFFER_RECREATE, default=True, err=True)
         if sets_strategy and not dry_run:  # a rollout may have begun while the questions waited
             _may_set_recreate(kind, _read_object(kube, name, "")[1], name, is_asked=True)
-        body = {"metadata": metadata} | ({"spec": RECREATE} if sets_strategy else {})
-        patch = Patch(kind, name_of(obj), namespace_of(obj), body)
+        spec = (RECREATE if sets_strategy else {}) | (offer.spec if fixes else {})
+        body = {"metadata": metadata} | ({"spec": spec} if spec else {})
+        patch = Patch(kind, name_of(obj), namespace_of(obj), body, is_strategic=fixes)
         if dry_run:
             return _report(output, render_patches([patch]), workload=name, patch=patch.body)
-        patch.apply(kube)
+        if fixes:
+            _apply_with_fix(kube, patch, offer)
+            offer.await_restart(kube)
+        else:
+            patch.apply(kube)
         if not _await_status(store, partial(_is_listed, name)):
             text = f"{name} has the label, but hamgr's leader has not confirmed it: see `hamgr status`"
             raise CommandError(text, Exit.TIMEOUT)
@@ -221,8 +254,11 @@ def protect(
     lines = [f"{name} is protected. To undo: hamgr unprotect {name}", *explain_verdict(verdict)]
     lines += (f"Warning: {each.text}." for each in diagnosis.findings if each.code == COMMITS_UNSYNCED)
     also = " and the strategy Recreate" if sets_strategy else ""
+    also = " and the patch" if fixes else also
+    lines += offer.summarize(is_applied=fixes)
     lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true"{also} there too.')
-    return _report(output, "\n".join(lines), workload=name, protected=True, verdict=verdict.to_value())
+    fixed = list(offer.codes) if fixes else []
+    return _report(output, "\n".join(lines), workload=name, protected=True, verdict=verdict.to_value(), fixed=fixed)
 
 
 @click.command()
