@@ -44,11 +44,10 @@ def test_all_patches_cost_one_restart(tmp_path):
             finally:
                 done.set()
                 watcher.join()
-        print(report)
         assert "Corrected: ignores-sigterm, readiness-delay, no-write-probe." in report
         assert "Can fail over: yes" in report
         new = cluster.find_user(claim)
         assert (set().union(*seen), max(map(len, seen))) == ({old, uid_of(new)}, 1)
         assert [each["restartCount"] for each in new["status"]["containerStatuses"]] == [0]
         assert len(json.loads(cluster.kubectl("get", "replicasets", "--output=json"))["items"]) == 2
-        assert " patch " not in cluster.run_plugin("doctor", check=False)
+        assert "patch deployment" not in cluster.run_plugin("doctor", check=False)

@@ -69,7 +69,12 @@ def test_one_patch_has_the_label_the_strategy_and_every_correction(world, flags)
 
 @pytest.mark.parametrize(
     ("flags", "answer", "spec"),
-    [(["--yes"], None, None), (["--yes", "--recreate"], None, RECREATE), ([], "y\ny\n", RECREATE), ([], "n\ny\n", None)],
+    [
+        (["--yes"], None, None),
+        (["--yes", "--recreate"], None, RECREATE),
+        ([], "y\ny\n", RECREATE),
+        ([], "n\n", None),
+    ],
 )
 def test_nothing_restarts_without_the_flag(world, flags, answer, spec):
     result, (patch,) = run_protect(world, *flags, answer=answer)
