@@ -107,7 +107,8 @@ def _kind_of(noted: Noted) -> str:
 
 def _fence_steps(fence: FenceStatus) -> Iterator[Happened]:
     began = seconds(fence.started_at)
-    yield Happened(began, "fence", f"fencing {fence.target} by level {fence.level}: {fence.reason}", fence.executed_by)
+    doing = f"making sure that {fence.target} cannot write (level {fence.level})"
+    yield Happened(began, "fence", f"{doing}: {fence.reason}", fence.executed_by)
     for step in fence.steps:
         if step.step.endswith(": proved"):
             text = f"{fence.target} cannot write any more: {fence.proof}"
@@ -117,5 +118,5 @@ def _fence_steps(fence: FenceStatus) -> Iterator[Happened]:
                 text = f"{fence.target} cannot write any more for {some_of(fence.workloads)}: {fence.proof}"
             yield Happened(began + step.at_s, "fence" if fence.skipped and fence.harmless else "proved", text)
     if fence.outcome in ("failed", "superseded") and fence.took_s is not None:
-        text = f"the fence of {fence.target} {'has failed' if fence.error else 'was superseded'}: {fence.error}"
+        text = f"the attempt on {fence.target} {'has failed' if fence.error else 'was superseded'}: {fence.error}"
         yield Happened(began + fence.took_s, "fence", text.rstrip(": "))

@@ -39,7 +39,7 @@ class Wanted:
 
     def includes(self, event: Event) -> bool:
         """A node's loss and its fence are about what ran there, too."""
-        if not self.scheduling and _is_routine_scheduling(event):
+        if not self.scheduling and is_routine_scheduling(event):
             return False
         is_there = self.node in ("", event.node) and is_in_given_namespace(event.resource)
         return self._is_then(event) and is_there and self._is_about(event)
@@ -58,7 +58,7 @@ class Wanted:
             return False
 
 
-def _is_routine_scheduling(event: Event) -> bool:
+def is_routine_scheduling(event: Event) -> bool:
     return event.level == "info" and (event.code in _INTERNAL_CODES or event.resource == FENCING_ID)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from types import MappingProxyType
 from typing import Any, NoReturn
 
@@ -12,6 +13,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.errors import BadConfiguration, Forbidden, KubeError, NotFound, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
+from hamgr.kube.install import find_install
 from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER, labels_of
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreUnavailable
@@ -48,20 +50,26 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
         raise CommandError(f"what the leader has published in {namespace} cannot be read: {error}") from None
 
 
-def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
-    nothing = (
-        f"no leader has published anything {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: "
-        "check that hamgrd is installed, is ready and has the rights of config/rbac.yaml, or set --hamgr-namespace"
+def _explain_no_status(kube: Kube, namespace: str, cluster: str) -> str:
+    with suppress(Forbidden):
+        if find_install(kube) is None:
+            return "hamgr is not installed, so nothing fails over yet. `hamgr doctor` works without it"
+    return (
+        f"found no status {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: "
+        f"check `kubectl -n {namespace} get pods`, or set --hamgr-namespace"
     )
+
+
+def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
     if cluster:
         try:
             return kube.get(CONFIG_MAP.path(name_of(cluster), namespace), timeout_s=_READ_S)
         except NotFound:
-            raise CommandError(nothing, Exit.NO_OBJECT) from None
+            raise CommandError(_explain_no_status(kube, namespace, cluster), Exit.NO_OBJECT) from None
     listed = kube.list(CONFIG_MAP.collection(namespace), label_selector=LABEL_CLUSTER).items
     maps = [each for each in listed if FIELD in (each.get("binaryData") or {})]
     if not maps:
-        raise CommandError(nothing, Exit.NO_OBJECT)
+        raise CommandError(_explain_no_status(kube, namespace, cluster), Exit.NO_OBJECT)
     if len(maps) > 1:
         names = ", ".join(sorted(labels_of(each)[LABEL_CLUSTER] for each in maps))
         raise CommandError(f"there are several clusters: choose one with --cluster: {names}", Exit.USAGE)

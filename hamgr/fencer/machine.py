@@ -235,7 +235,11 @@ def _stop(record: FenceRecord, seen: Seen) -> Step:
     return _advance(
         record,
         tuple(
-            Proof("stopped", str(pod), f"its kubelet has reported all containers of UID {pod.uid} ended")
+            Proof(
+                "stopped",
+                str(pod),
+                f"its kubelet has reported that all containers of the pod (UID {pod.uid}) have ended",
+            )
             for pod in record.pods
         ),
     )
@@ -389,12 +393,11 @@ def _detach_proofs(record: FenceRecord) -> tuple[Proof, ...]:
 
 
 def _detach_proof(volume: VolumeRef, node: str) -> Proof:
+    disk = f"claim {volume.namespace}/{volume.claim}" if volume.claim else volume.pv
     if not volume.attachment_uid:
-        return Proof("not-attached", volume.pv, f"there is no VolumeAttachment of {volume.pv} to {node}")
-    told = (
-        f"VolumeAttachment {volume.attachment} (UID {volume.attachment_uid}) is gone: {volume.driver} has detached it"
-    )
-    return Proof("detached", volume.pv, told)
+        return Proof("not-attached", volume.pv, f"there is no VolumeAttachment of {disk} to {node}")
+    attachment = f"the VolumeAttachment {volume.attachment} (UID {volume.attachment_uid}) of {disk}"
+    return Proof("detached", volume.pv, f"{attachment} is gone: {volume.driver} has detached it")
 
 
 def _isolate(record: FenceRecord, seen: Seen) -> Step:

@@ -62,6 +62,32 @@ def as_status(record: FenceRecord, *, all_proofs: bool = False) -> FenceStatus:
     )
 
 
+def describe_end(fence: FenceStatus) -> str:
+    """Return the text of the event that ends a fence."""
+    if fence.outcome == Outcome.SUCCEEDED:
+        text = f"{fence.target} fenced by level {fence.level} in {fence.took_s:g} s: {_join_results(fence)}"
+        return text + (f"; NOT fenced: {some_of(list(fence.skipped))}" if fence.skipped else "")
+    if fence.outcome == Outcome.SUPERSEDED:
+        return f"the fence of {fence.target} by level {fence.level} has ended: {fence.steps[-1].detail}"
+    return f"{fence.target} could not be fenced: {fence.error}"
+
+
+def describe_end_for_workloads(fence: FenceStatus) -> str:
+    """The same for someone who only protects workloads."""
+    is_node = "/" not in fence.target
+    what = f"take node {fence.target} out of service" if is_node else f"stop the writes of {fence.target}"
+    if fence.outcome == Outcome.SUCCEEDED:
+        text = f"hamgr needed {fence.took_s:g} s to {what}: {_join_results(fence)}"
+        return text + (f"; {some_of(list(fence.skipped))} may still write there" if fence.skipped else "")
+    if fence.outcome == Outcome.SUPERSEDED:
+        return f"hamgr has ended its attempt to {what}: {fence.steps[-1].detail}"
+    return f"hamgr could not {what}: {fence.error}"
+
+
+def _join_results(fence: FenceStatus) -> str:
+    return fence.proof + (f"; not released in time: {fence.left}" if fence.left else "")
+
+
 def _describe_note(step: StepTime) -> str:
     text = render(step.code, step.data)
     return f"{step.data['skipped']} is skipped: {text}" if "skipped" in step.data else text

@@ -49,7 +49,7 @@ def choose_badge(verdict: str) -> str:
 
 def columns(doc: StatusDoc) -> tuple[Column, ...]:
     """The nodes with how they are."""
-    return tuple(Column(node.name, *_state(node)) for node in doc.nodes)
+    return tuple(Column(node.name, *_state(node, doc.has_only_workloads)) for node in doc.nodes)
 
 
 def rows(doc: StatusDoc) -> tuple[Row, ...]:
@@ -73,9 +73,11 @@ def _make_pod_cell(workload: WorkloadStatus, node: str) -> Cell:
     return Cell("started", "ready") if pods.issubset(workload.ready) else Cell("busy", "not ready")
 
 
-def _state(node: NodeStatus) -> tuple[str, str]:
+def _state(node: NodeStatus, has_only_workloads: bool) -> tuple[str, str]:
     if node.unclean:
-        return "unclean", "lost, not fenced yet"
+        return "unclean", "lost, not out of service yet" if has_only_workloads else "lost, not fenced yet"
+    if not node.online and node.fenced_by and has_only_workloads:
+        return "offline", "out of service"
     if not node.online:
         return "offline", f"fenced by level {node.fenced_by}" if node.fenced_by else "offline"
     if node.standby or node.standby_onfail:

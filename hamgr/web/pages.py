@@ -8,8 +8,10 @@ from datetime import datetime
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from hamgr.api.causes import list_warnings
+from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.cli.change import difference
+from hamgr.cli.events import is_routine_scheduling
 from hamgr.cli.render.incident import outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
 from hamgr.cli.render.protected import WORKLOAD_TITLES, list_workload_rows
@@ -39,7 +41,7 @@ def _time(at: str) -> str:
 _TEMPLATES = Environment(
     loader=PackageLoader("hamgr.web"), autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True
 )
-_TEMPLATES.filters.update(time=_time, outage=outage_in_short, badge=choose_badge)
+_TEMPLATES.filters.update(time=_time, outage=outage_in_short, badge=choose_badge, short=shorten_ids)
 
 
 def cluster(doc: StatusDoc, record: Record) -> str:
@@ -81,7 +83,8 @@ def fences(doc: StatusDoc, record: Record) -> str:
 
 def events(doc: StatusDoc, record: Record) -> str:
     """What the cluster decided and why, the newest first."""
-    return _page("events.html", "/events", doc, events=record.events[: -_EVENTS - 1 : -1])
+    shown = [each for each in record.events if not (doc.has_only_workloads and is_routine_scheduling(each))]
+    return _page("events.html", "/events", doc, events=shown[: -_EVENTS - 1 : -1])
 
 
 def configuration(doc: StatusDoc, revisions: Sequence[Revision]) -> str:
@@ -98,8 +101,9 @@ def _changed(before: str, after: str) -> list[tuple[str, str]]:
 
 
 def _page(template: str, here: str, doc: StatusDoc, **values: object) -> str:
-    title = next(text for path, text in PAGES if path == here)
-    return _TEMPLATES.get_template(template).render(doc=doc, here=here, pages=PAGES, title=title, style=STYLE, **values)
+    pages = dict(PAGES) | ({"/fences": "Proofs"} if doc.has_only_workloads else {})
+    values |= {"doc": doc, "here": here, "pages": pages.items(), "title": pages[here], "style": STYLE}
+    return _TEMPLATES.get_template(template).render(values)
 
 
 Page = Callable[[StatusDoc, Record], str]

@@ -74,7 +74,7 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
         lines += [f"  {title if first else '':<7} {text}" for first, text in _marked(texts)]
     lines += ["", "Timeline, in seconds since it began:"]
     for step in select_steps(incident, doc):
-        kind = STEP_LABELS.get(step.kind, step.kind)
+        kind = label_step(step, doc)
         who = f" [{step.who}]" if step.who else ""
         text = shortened(step.text, _LONGEST_REASON if step.kind in _WITH_REASONS else _LONGEST)
         lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {kind:<11} {text}{who}")
@@ -82,8 +82,12 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
 
 
 def select_steps(incident: Incident, doc: StatusDoc) -> list[Step]:
-    """Return the steps to show. The end of a transition says nothing about a protected workload."""
-    return [step for step in incident.steps if step.kind != "ended" or not doc.has_only_workloads]
+    """Return the steps to show. The scheduler's steps say nothing about a protected workload."""
+    return [step for step in incident.steps if step.kind not in ("decided", "ended") or not doc.has_only_workloads]
+
+
+def label_step(step: Step, doc: StatusDoc) -> str:
+    return "securing" if step.kind == "fence" and doc.has_only_workloads else STEP_LABELS.get(step.kind, step.kind)
 
 
 def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> Iterator[tuple[str, Sequence[str]]]:

@@ -8,7 +8,7 @@ from html import escape
 
 from hamgr.api.incident import Incident
 from hamgr.api.status import StatusDoc
-from hamgr.cli.render.incident import STEP_LABELS, answers, phases, select_steps, shortened
+from hamgr.cli.render.incident import answers, label_step, phases, select_steps, shortened
 from hamgr.cli.render.times import span, time_of_day
 
 _NARROW = 9.0  # percent of the strip below which a label does not fit into its part
@@ -61,7 +61,7 @@ def article(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
         yield f"<dt>{title}</dt><dd>{'<br>'.join(escape(text) for text in texts)}</dd>"
     yield "</dl><table><thead><tr><th>time</th><th>s</th><th>step</th><th>what</th></tr></thead><tbody>"
     for step in select_steps(incident, doc):
-        kind = STEP_LABELS.get(step.kind, step.kind)
+        kind = label_step(step, doc)
         what = escape(shortened(step.text)) + (f" <small>({escape(step.who)})</small>" if step.who else "")
         yield (f"<tr><td>{time_of_day(step.at, zone)}</td><td>{step.at_s:.3f}</td><td>{kind}</td><td>{what}</td></tr>")
     yield "</tbody></table></article>"

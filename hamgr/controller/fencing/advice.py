@@ -26,6 +26,18 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
     )
 
 
+def describe_wait_for_node(node: NodeStatus, fences: Sequence[FenceStatus]) -> str:
+    """The same for a cluster that only protects workloads."""
+    name, waiting = node.name, "its protected pods cannot start elsewhere"
+    if _is_proved(name, fences):
+        return f"node {name} is out of service and its disks are being released: {waiting} yet"
+    if not _has_failed(name, fences):
+        return f"node {name} has to be taken out of service: {waiting} until then"
+    remedy = f"To go on, make sure that {name} is off, then run `hamgr fence --confirm {name}`"
+    remedy = f"`hamgr fence history {name}` says what fails" if node.online else remedy
+    return f"node {name} could not be taken out of service so far: {waiting} until then. hamgr keeps trying. {remedy}"
+
+
 def only_on(node: str, resources: Sequence[ResourceStatus]) -> str:
     """Name the resources that are recorded on this node and on no other."""
     return some_of([name for resource in resources for name in _running_on(resource, node)])

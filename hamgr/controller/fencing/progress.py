@@ -34,6 +34,7 @@ class FenceProgress:
         note_spared: Callable[[str], None],
     ) -> None:
         """note_down: called with each fenced node. note_spared: called with each resource whose pod's fence failed."""
+        self._parts = parts
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -81,7 +82,7 @@ class FenceProgress:
 
     def _tell_end(self, record: FenceRecord) -> None:
         there = running_on(self._cluster.cib(), record.target.node, int(self._cluster.time().timestamp()))
-        self._recorder.emit_fence(record, (*self._gone_early(record), *there))
+        self._recorder.emit_fence(record, (*self._gone_early(record), *there), self._parts.protects_workloads)
 
     def _gone_early(self, record: FenceRecord) -> Iterator[str]:
         """Yield the resources that the fence released before it ended, under this leader or an earlier one."""

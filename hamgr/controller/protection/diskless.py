@@ -88,7 +88,7 @@ class DisklessPods:
         return explain_refusal(parts, target, placement, None)  # the node's fence has passed the guards
 
     def _explain_guard(self, node: str) -> str:
-        return str(self._leader.fences.refusal(node) or f"the fence of node {node} has not begun")
+        return str(self._leader.fences.refusal(node) or f"hamgr has not begun to take node {node} out of service")
 
     def choose_step(self, workload: Workload) -> Step:
         """Return what a workload that is down waits for."""

@@ -129,7 +129,7 @@ class Outages:
         node = cache.get(NODE, source) or cache.last_seen(NODE, source)
         found = find_outage_start(node, old, users)
         if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):
-            return {"since": round(failover.fenced_at, 3), "since_by": "its fence began", "bound": True}
+            return {"since": round(failover.fenced_at, 3), "since_by": "hamgr began to stop it", "bound": True}
         return _encode_start(found)
 
     def _list_known_users(self, failover: Failover, namespace: str) -> list[Obj]:

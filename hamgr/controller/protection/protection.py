@@ -144,9 +144,9 @@ class Protection:
             if self._parts.cluster_state.membership(name) in UP or name not in self._parts.cluster.nodes:
                 claim = self._sweeper.find_stale_mount(node)
                 until = (
-                    "its fence has ended and the disk has left"
+                    "the failover has ended and the disk has left"
                     if ready(node)
-                    else "it is Ready and its fence has ended"
+                    else "it is Ready and the failover has ended"
                 )
                 until = f"its kubelet has unmounted claim {claim}" if claim else until
                 yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)

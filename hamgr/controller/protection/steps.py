@@ -22,6 +22,7 @@ from hamgr.kube.pods import PodState, explain_unschedulable, has_run, judge_pod,
 from hamgr.kube.volumes import Attachment, Volume
 
 _CONTROLLER_PATIENCE_S = 2.0  # an attach-detach controller that is not pausing has acted by then
+_SECURING = "hamgr is making sure that nothing writes on {}"
 
 
 class Phase(StrEnum):
@@ -173,9 +174,9 @@ def _choose_fence(holder: Holder) -> Step:
         confirm = f"Make sure that {holder.node} is off, then run `hamgr fence --confirm {holder.node}`"
         return wait(f"a detach would prove nothing: {holder.unprovable}. {confirm}")
     if holder.last_error and (holder.fence is None or holder.retry_in_s > 0):
-        return wait(f"its last fence did not free it, and will be repeated: {holder.last_error}")
+        return wait(f"the last attempt to free it has failed, and will be repeated: {holder.last_error}")
     if holder.fence is None or holder.retry_in_s > 0:
-        return Step(Phase.FENCING, Owner.FENCING, f"the fence on {holder.node} is running")
+        return Step(Phase.FENCING, Owner.FENCING, _SECURING.format(holder.node))
     needs_power = holder.has_power and (holder.unprovable or holder.has_detach_failed)
     fence = Fence.POWER if needs_power else holder.fence
     return replace(_await_fence(holder), fence=fence)
@@ -183,7 +184,7 @@ def _choose_fence(holder: Holder) -> Step:
 
 def _await_fence(holder: Holder) -> Step:
     note = holder.fence_note or holder.last_error
-    return Step(Phase.FENCING, Owner.FENCING, _join(f"the fence on {holder.node} is running", note), bool(note))
+    return Step(Phase.FENCING, Owner.FENCING, _join(_SECURING.format(holder.node), note), bool(note))
 
 
 def _follow_fence(holder: Holder, facts: Facts) -> Step:

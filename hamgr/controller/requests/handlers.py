@@ -350,7 +350,7 @@ class RequestHandlers:
         if alive := self._sign_of_life(node):
             if not order.anyway:
                 text = f"nothing was confirmed: {alive}. Check that you named the right node. If so, wait half a "
-                raise Refusal(f"{text}minute for its lease to expire, or add `--anyway`", Exit.UNAVAILABLE)
+                raise Refusal(f"{text}minute until hamgr notices, or add `--anyway`", Exit.UNAVAILABLE)
             why = reason("operator-anyway", user=by, doubt=alive)
         elif doomed := self._doomed(node, None):
             if not order.anyway:

@@ -10,13 +10,13 @@ from typing import Any
 import structlog
 
 from hamgr.api.events import WORKLOAD_EVENTS, Event
-from hamgr.api.status import some_of
+from hamgr.api.names import FENCING_ID
 from hamgr.cluster.state import WriteQueue
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.old_primary import OldPrimary
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.records import FenceRecord, Outcome
-from hamgr.fencer.status_view import as_status
+from hamgr.fencer.status_view import as_status, describe_end, describe_end_for_workloads
 from hamgr.masking import READ
 from hamgr.store.eventlog import EventLog
 
@@ -104,22 +104,16 @@ class EventRecorder:
         text = f"read the disk of the old primary {instance}; transactions that only it had: {found.transactions}"
         self.emit("old_primary_read", text, node=node, resource=instance, **asdict(found))
 
-    def emit_fence(self, record: FenceRecord, running: Sequence[str]) -> None:
+    def emit_fence(self, record: FenceRecord, running: Sequence[str], protects_workloads: bool = False) -> None:
         """Tell how a fence has ended. running: what is on record there."""
         shown = as_status(record)
-        if record.outcome is Outcome.SUCCEEDED:
-            left = f"; not released in time: {shown.left}" if shown.left else ""
-            text = f"{shown.target} fenced by level {shown.level} in {shown.took_s:g} s: {shown.proof}{left}"
-            text += f"; NOT fenced: {some_of(list(shown.skipped))}" if shown.skipped else ""
-        elif record.outcome is Outcome.SUPERSEDED:
-            text = f"the fence of {shown.target} by level {shown.level} has ended: {shown.steps[-1].detail}"
-        else:
-            text = f"{shown.target} could not be fenced: {shown.error}"
         level = "error" if record.outcome is Outcome.FAILED else "warning"
         hit = sorted(
             {pod.resource or pod.workload for pod in record.pods} if record.target.pods is not None else running
         )
         hit += [each.name for each in record.protected if each.name not in hit]
+        is_of_workloads = protects_workloads and all("/" in name or name == FENCING_ID for name in hit)
+        text = describe_end_for_workloads(shown) if is_of_workloads else describe_end(shown)
         told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
         told |= {"by_level": shown.level, "executed_by": shown.executed_by, **_given(error=shown.error)}
         self.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)

@@ -23,7 +23,7 @@ from hamgr.api.status import (
     failing,
 )
 from hamgr.cib.instances import base_of
-from hamgr.controller.fencing.advice import about_unclean_node, only_on
+from hamgr.controller.fencing.advice import about_unclean_node, describe_wait_for_node, only_on
 from hamgr.controller.status.causes import MEND, TRIED_AGAIN
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import Lasting
@@ -71,7 +71,10 @@ def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
 def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
     name = node.name
     if node.unclean:
-        text = about_unclean_node(node, doc.resources, doc.fencing)
+        if doc.has_only_workloads:
+            text = describe_wait_for_node(node, doc.fencing)
+        else:
+            text = about_unclean_node(node, doc.resources, doc.fencing)
         yield Finding("node-unclean", text, node=name)
     elif node.pending:
         text = f"node {name} has not been probed yet since its hamgrd joined: `hamgr events --node {name}` says why"
@@ -97,7 +100,8 @@ def _unwatched_services(doc: StatusDoc, node: str) -> str:
 def _offline(node: NodeStatus, doc: StatusDoc) -> str:
     if node.fenced_at or node.fenced_by or node.away:
         unfenced = doc.describe_unfenced(node.name)
-        return f"node {node.name} is offline, fenced{unfenced}{': ' if node.away else ''}{node.away}"
+        state = "out of service" if doc.has_only_workloads else "offline, fenced"
+        return f"node {node.name} is {state}{unfenced}{': ' if node.away else ''}{node.away}"
     return f"node {node.name} is offline: check the machine, its kubelet and its hamgrd"
 
 
@@ -110,9 +114,10 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding | Lasting]:
             yield _being_fenced(target, doc)
     for target in dict.fromkeys(fence.target for fence in failing(doc.fencing)):
         if target not in unclean and _is_in_cluster(target, doc):
+            attempt = f"attempt to take {target} out of service" if doc.has_only_workloads else f"fence of {target}"
             yield Finding(
                 "fence-failed",
-                f"the last fence of {target} has failed, though nothing waits for it now: `hamgr fence history "
+                f"the last {attempt} has failed, though nothing waits for it now: `hamgr fence history "
                 f"{target}` shows the cause, which may recur; `hamgr cleanup` clears this warning",
                 node=_node_of(target),
             )
@@ -123,7 +128,8 @@ def _being_fenced(target: str, doc: StatusDoc) -> Finding | Lasting:
     node = _node_of(target)
     there = only_on(node, doc.resources)
     what = f"{there} can be started again" if there else "what ran there is restarted"
-    text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` shows the progress"
+    doing = "taken out of service" if doc.has_only_workloads else "fenced"
+    text = f"{target} is being {doing}: {what} once that has ended; `hamgr fence history {target}` shows the progress"
     found = Finding("fencing", text, node=node)
     if not node:
         return Lasting(replace(found, severity=CRITICAL), _POD_FENCE_S, until_then=found)

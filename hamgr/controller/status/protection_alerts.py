@@ -5,6 +5,7 @@ The event log has every change of a verdict. People get only those that last, an
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 
@@ -28,6 +29,7 @@ _LABEL_LOST = "label-lost"
 _OWED = "all-clear owed"  # after a failover, and while a message is on its way
 _MAY_BE_DOWN = ("workload-not-ready", "workload-unreachable", "probe-timed-out")
 _RANKS = {UNSURE: 1, WAIT: 2, NO: 3}
+_HEADLINE = re.compile(r"^\S+ cannot fail over( or restart)?(?::|, because) ")  # of a finding; the summary has it
 _WORDS = {  # the task and the summary of each state's message
     YES: ("can_fail_over", "can fail over again"),
     UNSURE: ("cannot_fail_over", "may be unable to fail over"),
@@ -117,6 +119,8 @@ def _describe(names: list[str], verdict: Verdict, now: float) -> Event:
     task, summary = _WORDS[verdict.answer]
     text, level, code = f"All clear: {some_of(names)} {summary}", "info", ""
     if verdict.reasons:
-        text, level, code = f"{some_of(names)} {summary}: {verdict.reasons[0].text}", "warning", verdict.reasons[0].code
+        reason = verdict.reasons[0]
+        why = _HEADLINE.sub(lambda found: "it cannot restart either: " if found[1] else "", reason.text)
+        text, level, code = f"{some_of(names)} {summary}: {why}", "warning", reason.code
     data = {"task": task, "code": code, "workloads": " ".join(names)}
     return Event(text_of(now), PROTECTION, text, level, resource=names[0] if len(names) == 1 else "", data=data)

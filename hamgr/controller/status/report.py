@@ -519,7 +519,7 @@ class Reporter:
     def _nodes_that_leave(self) -> Iterator[Finding]:
         for node in self._leaving_nodes.list_leaving():
             why = self._leaving_nodes.why_kept(node) or "it is about to be removed"
-            text = f"{self._leaving_nodes.describe(node)} and is kept in standby: {why}"
+            text = f"{self._leaving_nodes.describe(node)}, but hamgr still watches it: {why}"
             yield Finding("node-leaving", text, node=node)
 
     def _configured_members(self) -> list[str]:

@@ -108,7 +108,7 @@ def test_a_desk_without_etcd_reads_the_status_that_is_published(world: World) ->
         wait_until(lambda leader=leader: _published(config).get("leader") == {"node": leader})
         kept.close()
     assert _published(config).keys() == {"leader", "status"}
-    with pytest.raises(CommandError, match="no leader has published anything in namespace default"):
+    with pytest.raises(CommandError, match="hamgr is not installed"):
         read_published(config, "default", "")
 
 

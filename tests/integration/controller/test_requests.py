@@ -148,13 +148,13 @@ def test_a_plan_changes_nothing(site):
 
 def test_a_confirmation_is_recorded_with_who_gave_it(site):
     site.whole()
-    with pytest.raises(RequestRefused, match="its hamgrd holds its lease") as refused:
+    with pytest.raises(RequestRefused, match="is up, and hamgrd runs there") as refused:
         site.ask("confirm", {"node": "n3", "reason": "I pulled the plug"})
     assert refused.value.exit_code == 69
     assert site.session.asked == []
     site.ask("confirm", {"node": "n3", "reason": "I pulled the plug", "anyway": True})
     (record,) = site.session.asked
-    assert "who was warned that node n3 is a member" in str(record.reason)
+    assert "who was warned that node n3 is up" in str(record.reason)
     assert record.confirmation.reason == "I pulled the plug"
     assert "@" in record.confirmation.user
     assert [level.level for level in record.levels] == ["manual"]

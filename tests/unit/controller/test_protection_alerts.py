@@ -31,10 +31,10 @@ class Site:
     def tell(self, event):
         self.sent.append(message_of(event))
 
-    def hold(self, code="", seconds=LASTS_S + 2):
+    def hold(self, code="", seconds=LASTS_S + 2, text="the reason"):
         """Let every workload have this finding for a while, and return the tasks of the new messages."""
         protected = () if code == "label-lost" else tuple(WorkloadStatus(name, 1) for name in self.names)
-        findings = tuple(Finding(code, "the reason", resource=name) for name in self.names if code)
+        findings = tuple(Finding(code, text, resource=name) for name in self.names if code)
         self.status, self.sent = StatusDoc("c", protected=protected, findings=findings), []
         for _ in range(int(seconds)):
             self.time += 1
@@ -55,6 +55,18 @@ def test_successive_leaders_send_one_warning_and_one_all_clear(site, code, task)
     for state, expected in (("", []), (code, [task]), (code, []), ("not-checked", []), ("", [ALL_CLEAR]), ("", [])):
         site.lead()
         assert site.hold(state) == expected
+
+
+@pytest.mark.parametrize(
+    ("found", "sent"),
+    [
+        ("db cannot fail over: why", "db cannot fail over: why"),
+        ("db cannot fail over or restart, because why", "db cannot fail over: it cannot restart either: why"),
+    ],
+)
+def test_a_message_does_not_repeat_its_summary(site, found, sent):
+    site.hold("no-second-node", text=found)
+    assert site.sent[0].event.text == sent
 
 
 def test_a_brief_obstacle_is_not_sent(site):

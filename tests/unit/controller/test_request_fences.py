@@ -99,7 +99,7 @@ def confirm(world: World, **body: object) -> object:
 
 def test_a_node_that_is_alive_is_not_off_whatever_somebody_says() -> None:
     world = World.at_rest()
-    with pytest.raises(Refusal, match="its hamgrd holds its lease"):
+    with pytest.raises(Refusal, match="is up, and hamgrd runs there"):
         confirm(world)
     assert reasons(world) == []
     world.refusals["n1"] = "most-nodes-bad"
@@ -115,7 +115,7 @@ def test_a_node_that_was_fenced_and_lives_is_not_off_either() -> None:
     world.lose("n1")
     world.settle()
     world.join("n1")
-    with pytest.raises(Refusal, match="its hamgrd holds its lease"):
+    with pytest.raises(Refusal, match="is up, and hamgrd runs there"):
         confirm(world)
 
 
