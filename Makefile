@@ -217,6 +217,11 @@ bench-scheduler: setup ## compare the scheduler with crm_simulate: process time,
 bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/images/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
+.PHONY: bench-short
+bench-short: setup-real setup-classic ## weekly in CI: each benchmark at its smallest size, to show that it runs (root; BENCH="doctor status": only these)
+	@tools/setup git:git sysbench:sysbench corosync:corosync pacemakerd:pacemaker
+	$(BIN)/python bench/short_runs.py $(BENCH)
+
 .PHONY: bench-resets
 bench-resets: setup ## the resetter's idle cost, and its time for 5,000 connections among 100,000 (root; one minute)
 	@$(BIN)/python bench/resets.py $(BENCH_ARGS)

@@ -13,7 +13,8 @@ from statistics import median
 
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
 from fixtures.real_cluster import SYSTEM
-from fixtures.releases import install_release
+from fixtures.releases import ROOT, install_release
+from hamgr_sandbox.chart import install_chart
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.kube.objects import name_of
@@ -37,8 +38,10 @@ def crash_host(cluster: ProtectedCluster, clients: KeyValueClients, name: str) -
     return float(clients.find_longest_gap("shop").took_s)
 
 
-def measure(cluster: ProtectedCluster, image: str, runs: int) -> float:
-    cluster.install(f"--set=profile=light,fencing.wait=0s,image.repository={image}", "--wait")
+def measure(cluster: ProtectedCluster, image: str, source: Path, runs: int) -> float:
+    """source: the tree whose chart belongs to the image."""
+    values = f"--set=profile=light,fencing.wait=0s,image.repository={image}"
+    install_chart(cluster.sandbox, values, "--wait", source=source)
     cluster.await_whole(1)
     clients = KeyValueClients(cluster, ["shop"])
     outages = [crash_host(cluster, clients, f"{image}-{run}") for run in range(runs)]
@@ -61,7 +64,8 @@ def main() -> None:
             cluster.kubectl("label", "deployment/shop", "hamgr.io/protect=true")
             cluster.sandbox.storage.slow("detach", _DISK_S)
             cluster.sandbox.storage.slow("attach", _DISK_S)
-            before, now = (measure(cluster, image, options.runs) for image in ("hamgr-old", "hamgr"))
+            before = measure(cluster, "hamgr-old", Path(directory, "source"), options.runs)
+            now = measure(cluster, "hamgr", ROOT, options.runs)
         finally:
             cluster.down()
     print(f"this checkout / {options.commit}, medians: {now / before:.2f}")

@@ -16,6 +16,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.applications import kv_log
@@ -32,9 +33,18 @@ from hamgr.kube.objects import Obj
 from hamgr.kube.pods import is_parked, is_ready, node_of
 
 _PATIENCE_S = 300.0
-_PROFILES = ((5.0, 5.0), (20.0, 10.0))
-_MANY = 20
-_ERRORS_END_S = 29.0  # after the crash: about 20 s after the first attach
+
+
+class Plan(NamedTuple):
+    """storages: the seconds to detach and to attach. errors_end_s: after the crash."""
+
+    storages: tuple[tuple[float, float], ...]
+    many: int
+    errors_end_s: float
+
+
+_FULL = Plan(((5.0, 5.0), (20.0, 10.0)), 20, 29.0)  # the errors end about 20 s after the first attach
+_SHORT = Plan(((0.3, 0.3),), 2, 5.0)
 
 
 class Bench(DemoCluster):
@@ -117,9 +127,9 @@ def _start_twins(bench: Bench) -> None:
     bench.deploy(["twin"], bench.find_host("mariadb"), mariadb)
 
 
-def compare_twins(bench: Bench, runs: int) -> None:
+def compare_twins(bench: Bench, runs: int, plan: Plan) -> None:
     _start_twins(bench)
-    for profile in _PROFILES:
+    for profile in plan.storages:
         bench.slow_down(*profile)
         pairs = [_crash_twins(bench) for _ in range(runs)]
         told = ", ".join(f"{protected:.1f} / {adopted:.1f} s" for protected, adopted in pairs)
@@ -127,9 +137,9 @@ def compare_twins(bench: Bench, runs: int) -> None:
         print(f"storage {profile}: protected / adopted: {told}; median ratio {ratio:.2f}", flush=True)
 
 
-def compare_disturbances(bench: Bench, runs: int) -> None:
+def compare_disturbances(bench: Bench, runs: int, plan: Plan) -> None:
     _start_twins(bench)
-    bench.slow_down(*_PROFILES[0])
+    bench.slow_down(*plan.storages[0])
 
     def delete_node(host: str) -> None:
         time.sleep(1)
@@ -137,7 +147,7 @@ def compare_disturbances(bench: Bench, runs: int) -> None:
 
     disturbances: dict[str, Callable[[str], object]] = {
         "ordinary crash": lambda _host: None,
-        "attach errors": lambda _host: bench.sandbox.storage.fail("attach", _ERRORS_END_S),
+        "attach errors": lambda _host: bench.sandbox.storage.fail("attach", plan.errors_end_s),
         "deleted Node": delete_node,
     }
     pairs: dict[str, list[list[float]]] = {name: [] for name in disturbances}
@@ -179,11 +189,11 @@ def _crash_servers(bench: Bench, names: Sequence[str]) -> float:
     return max(client.longest_gap_s() for client in clients)
 
 
-def compare_counts(bench: Bench, runs: int) -> None:
+def compare_counts(bench: Bench, runs: int, plan: Plan) -> None:
     bench.start_sandbox(lambda _line: None)
-    bench.slow_down(*_PROFILES[0])
-    names, medians = [f"kv{number}" for number in range(_MANY)], []
-    for before, count in ((0, 1), (1, _MANY)):
+    bench.slow_down(*plan.storages[0])
+    names, medians = [f"kv{number}" for number in range(plan.many)], []
+    for before, count in ((0, 1), (1, plan.many)):
         host = bench.find_host(names[0]) if before else min(set(bench.sandbox.node_names) - {bench.leader()})
         bench.deploy(names[before:count], host)
         outages = [_crash_servers(bench, names[:count]) for _ in range(runs)]
@@ -197,10 +207,11 @@ def main() -> None:
     comparisons = {"twins": compare_twins, "disturbed": compare_disturbances, "many": compare_counts}
     parser.add_argument("comparison", choices=comparisons)
     parser.add_argument("--runs", type=int, default=3, choices=range(1, 10))
+    parser.add_argument("--short", action="store_true", help="fast storage and two servers, only to try the benchmark")
     options = parser.parse_args()
     bench = Bench(Path("build/protected").resolve(), kubernetes=REAL)
     try:
-        comparisons[options.comparison](bench, options.runs)
+        comparisons[options.comparison](bench, options.runs, _SHORT if options.short else _FULL)
     except (NotInTime, SandboxError) as error:
         sys.exit(f"protected: {error}")
     finally:

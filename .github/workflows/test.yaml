@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON((github.event_name == 'schedule' || inputs.long) && '["test-long", "test-release"]' || '["test", "test-extended", "test-real", "lint-workflows", "dist"]') }}
+        target: ${{ fromJSON((github.event_name == 'schedule' || inputs.long) && '["test-long", "test-release", "bench-short"]' || '["test", "test-extended", "test-real", "lint-workflows", "dist"]') }}
     container:
       image: debian:12
       # The sandbox needs namespaces, loop devices, and a /tmp that is no overlay.
