@@ -48,11 +48,13 @@ def explain_lag(claim: str, marks: Marks, reports: Reports, *, is_copy: bool = F
     return ""
 
 
-def advise_other_claim(claim: str, marks: Mapping[str, Marks], reports: Reports, namespace: str) -> str:
+def advise_other_claim(
+    claim: str, marks: Mapping[str, Marks], reports: Reports, namespace: str, *, is_copy: bool = False
+) -> str:
     """Return which other disk loses less than this one, with its command, or an empty string."""
     own = reports[claim]
     for name, other in ((name, each) for name, each in reports.items() if name != claim):
-        if not explain_loss(name, marks[name], reports, is_copy=False):
+        if not explain_loss(name, marks[name], reports, is_copy=is_copy):
             return f"Claim {name} has every acknowledged write: `hamgr use-disk {name} -n {namespace}`"
         if not (isinstance(own, str) or isinstance(other, str)) and has_succeeded(other.gtids, own.gtids):
             command = f"hamgr use-disk {name} --accept-loss -n {namespace}"

@@ -212,7 +212,8 @@ class DiskUse:
     def _refuse(self, why: str, reports: Reports) -> LossRefusedError:
         choice = self.choice
         marks = {name: read_marks(choice.claims[name]) for name in reports}
-        return refuse_loss(choice, why, advise_other_claim(choice.claim, marks, reports, choice.namespace))
+        advice = advise_other_claim(choice.claim, marks, reports, choice.namespace, is_copy=choice.is_copy)
+        return refuse_loss(choice, why, advice)
 
     def stop_instances(self) -> None:
         """Stop those that no leader manages, the chosen claim's last. A backup tool may have restored a copy's."""

@@ -15,38 +15,38 @@ _ATTACHER_WAITS = ("attacher_lost", "attacher_lease_released", "attacher_took_ov
 def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
     """A protected workload is down until Kubernetes calls its next pod ready."""
     losses: dict[str, Event] = {}  # of the nodes that are down at this point
-    waits: dict[str, float] = {}  # when hamgr began to wait for each of them
     outages: list[list[Event]] = []
-    starts: list[tuple[Event | None, float | None]] = []
+    causes: list[Event | None] = []  # for each outage, the loss of its node
     running: dict[tuple[str, object], list[Event]] = {}
     for event in events:
-        if event.code == "node_awaited":
-            waits[event.node] = seconds(event.at)
-        elif event.code == "node" and event.level == "warning":
+        if event.code == "node" and event.level == "warning":
             losses[event.node] = event
             for number, own in enumerate(outages):  # its pod may have been deleted after the node fell silent
-                if own[0].node == event.node and own[-1].code != WORKLOAD_UP and starts[number][0] is None:
-                    starts[number] = event, None
+                if own[0].node == event.node and own[-1].code != WORKLOAD_UP and causes[number] is None:
+                    causes[number] = event
         elif event.code == "node":
             losses.pop(event.node, None)
         elif event.code == WORKLOAD_DOWN:
             running[event.resource, event.node] = own = [event]
             outages.append(own)
-            starts.append((losses.get(event.node), waits.get(event.node)))
+            causes.append(losses.get(event.node))
         elif event.code in WORKLOAD_EVENTS:
             running.get((event.resource, event.data.get("source")), []).append(event)
     attachers = [event for event in events if event.code in _ATTACHER_WAITS]
-    silences = [event for event in events if event.code == "node_awaited"]
-    for own, (loss, awaited_at) in zip(outages, starts, strict=True):
-        outage = _charge_attacher(_measure(own, loss, awaited_at), attachers)
-        was_silent = loss is None and any(_began_during(outage, each) for each in silences if each.node == own[0].node)
-        yield replace(outage, served=False) if was_silent else outage
+    waits = [event for event in events if event.code == "node_awaited"]
+    for own, loss in zip(outages, causes, strict=True):
+        yield _charge_attacher(_measure(own, loss, [each for each in waits if each.node == own[0].node]), attachers)
 
 
-def _began_during(outage: Outage, silence: Event) -> bool:
-    """A pod that is deleted while its node is silent has stopped serving before, even if the node returns in time."""
-    waited_s = seconds(outage.since) - seconds(silence.at)
-    return bool(-_NOTICE_S <= waited_s <= silence.data.get("wait_s", 0))
+def _is_upper_bound(own: Sequence[Event], up: Event, since: float, recovered_waits: Iterable[Event]) -> bool:
+    """Return whether an outage whose start is a bound can be called "at most" so long. up: its end."""
+    may_have_hung_before = any(each.data.get("unasked") for each in own[1:])
+    was_silent_before = any(
+        -_NOTICE_S <= since - seconds(each.at) <= each.data.get("wait_s", 0) for each in recovered_waits
+    )
+    may_be_ready_before_it_serves = not up.data.get("probed", True)
+    has_ended_unseen = "until" in up.data  # the pod may have been Ready on a node that was cut off
+    return not (may_have_hung_before or was_silent_before or may_be_ready_before_it_serves or has_ended_unseen)
 
 
 def _charge_attacher(outage: Outage, events: Iterable[Event]) -> Outage:
@@ -64,11 +64,15 @@ def _charge_attacher(outage: Outage, events: Iterable[Event]) -> Outage:
     return replace(outage, spent=dict(spent))
 
 
-def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None) -> Outage:
+def _measure(own: Sequence[Event], loss: Event | None, waits: Sequence[Event]) -> Outage:
+    """waits: each time that hamgr began to wait for the outage's node, because it had fallen silent."""
     down, up = own[0], next((each for each in own if each.code == WORKLOAD_UP), None)
     since, by, is_bound = _find_start(down, loss)
+    is_bound = is_bound and (up is None or _is_upper_bound(own, up, since, () if loss else waits))
+    if loss and up and not is_bound:
+        since, by = _find_certain_start(down, loss, waits)
     noticed = seconds(down.at)
-    awaited_s = noticed - awaited_at if awaited_at is not None and since < awaited_at < noticed else 0.0
+    awaited_s = noticed - max((at for each in waits if since < (at := seconds(each.at)) < noticed), default=noticed)
     spent = {"noticing": noticed - since - awaited_s, "waiting": awaited_s}
     for owner, took_s in (later := (up or own[-1]).data.get("spent", {})).items():
         spent[owner] = spent.get(owner, 0.0) + took_s
@@ -76,12 +80,8 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
     if up is None or not up.node:
         spending = "" if up else str(own[-1].data.get("owner", ""))
         return Outage(down.resource, text_of(since), by, meant=up is not None, spent=spent, spending=spending)
-    is_bound &= not any(each.data.get("unasked") for each in own[1:])  # it may have hung before its deletion
-    is_bound = is_bound and bool(up.data.get("probed", True))  # without a probe, a pod is ready before it serves
     until = max(up.data.get("unanswered_since", seconds(up.at)), noticed)  # the later failures may be hamgr's alone
-    if "until" in up.data:  # no leader saw it end, and the pod may have been Ready on a node that was cut off
-        until, is_bound = up.data["until"], False
-    until = max(until, since)
+    until = max(up.data.get("until", until), since)
     excess_s = seconds(up.at) - until
     for owner in sorted(spent, key=lambda each: each == "application")[::-1]:
         cut_s = max(min(excess_s, spent[owner]), 0.0)
@@ -95,6 +95,15 @@ def find_last_service(loss: Event) -> tuple[float, str, bool] | None:
     if not (at := loss.data.get("served_at", heard_at)):
         return None
     return at, f"{loss.node} {'certainly still served' if heard_at and heard_at > at + 1 else 'last responded'}", True
+
+
+def _find_certain_start(down: Event, loss: Event, waits: Iterable[Event]) -> tuple[float, str]:
+    """Return the start of an outage that lasted "or more". Without heartbeats, a node's last sign is long before."""
+    since, by, _ = _find_start(down, loss)
+    silent_at = min([seconds(loss.at), *(at for each in waits if (at := seconds(each.at)) > since)])
+    if silent_at - since <= _NOTICE_S:
+        return since, by
+    return min(_find_start(down, None)[:2], (silent_at, f"{loss.node} was found silent"))
 
 
 def _find_start(down: Event, loss: Event | None) -> tuple[float, str, bool]:

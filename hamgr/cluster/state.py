@@ -41,6 +41,7 @@ NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 OUTAGES = "state/outages/"
 SERVERS = "state/servers/"
+UNCONFIRMED = "state/unconfirmed/"
 SETS = "state/sets/"
 TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal passwords
 """Followed by the primitive of a globally-unique clone: what its instances have on record together, by their agent."""
@@ -136,6 +137,7 @@ class ClusterState:
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
         self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
         self.servers = StoredMap(SERVERS, journal.put, journal.delete)
+        self.unconfirmed = StoredMap(UNCONFIRMED, journal.put, journal.delete)
 
     def load(self, snapshot: Snapshot) -> None:
         """Take over what earlier leaders wrote; unreadable entries are named in the log and count as absent."""
@@ -143,6 +145,7 @@ class ClusterState:
         self.unusable, self._rules = {}, ()
         self.outages.load(snapshot)
         self.servers.load(snapshot)
+        self.unconfirmed.load(snapshot)
         for key, value in sorted(snapshot.values.items()):
             try:
                 if key == META:
@@ -373,6 +376,7 @@ class ClusterState:
         self._standing.pop(node, None)
         self._configured.pop(node, None)
         self._journal.delete(NODES + node)
+        self.unconfirmed.delete(node)
         kept = self._overrides.without_node(node)
         if kept != self._overrides:
             self.set_overrides(kept)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hamgr.api.status import Finding
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.node_faults import may_be_cut_off
 from hamgr.controller.protection.probe_watch import is_about_ready_run
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.kube.objects import Obj, name_of, uid_of
@@ -19,9 +21,9 @@ def list_probe_events(sightings: Sightings, pod: Obj) -> list[PodEvent]:
     return [each for each in sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
 
 
-def report_doubts(workload: Workload, pod: Obj, sightings: Sightings, now: float) -> Iterator[Finding]:
+def report_doubts(parts: Parts, sightings: Sightings, workload: Workload, pod: Obj) -> Iterator[Finding]:
     name, node, failure = workload.id, node_of(pod), sightings.unanswered.get(uid_of(pod))
-    if failure is not None and now - failure.since >= DOUBT_S:
+    if failure is not None and parts.now() - failure.since >= DOUBT_S:
         why = failure.excuse or f"nothing shows that node {node} is broken, and a firewall may block only hamgr"
         text = (
             f"{name} may be down: pod {name_of(pod)} no longer answers hamgr on port {failure.port}. hamgr does "
@@ -29,7 +31,7 @@ def report_doubts(workload: Workload, pod: Obj, sightings: Sightings, now: float
             f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
         )
         yield Finding("workload-unreachable", text, resource=name, node=node)
-    if sightings.may_be_cut_off(pod):
+    if may_be_cut_off(parts, sightings, pod):
         text = (
             f"{name} may be down: hamgr's own pod on {node} is unreachable, while one on a third node answers. hamgr "
             f"does not move pod {name_of(pod)}, because it cannot test that pod. If clients do not reach it, "

@@ -168,7 +168,7 @@ class Failovers:
         is_stranded = placement or (self._diskless and failover.workload in self._diskless.stranded)
         if is_stranded or any(failover.is_named_by(each) and failover.is_recent(each) for each in taking):
             failover.is_observed = failover.is_planned = False
-        self._outages.follow(failover, workload, holders, taking)
+        self._outages.follow(failover, workload, holders, taking, self._open[failover.workload])
         if workload is None or not (failover.is_down or placement):
             self._end(failover)
             return []

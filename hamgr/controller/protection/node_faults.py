@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from hamgr.controller.parts import Parts
-from hamgr.controller.protection.sightings import Sightings
+from hamgr.controller.protection.sightings import Sightings, name_server
 from hamgr.controller.protection.symptoms import SETTLE_S, Cause, Fault
 from hamgr.kube.nodes import condition, ready, runtime_trouble
+from hamgr.kube.objects import Obj
+from hamgr.kube.pods import node_of
 from hamgr.kube.sick_taint import explain_bad_condition
 
 
@@ -15,7 +17,18 @@ def find_node_fault(parts: Parts, sightings: Sightings, name: str, down_since: f
     if ready(node) is False and not parts.observations.is_recovering(name):
         text = f"node {name} is NotReady: {condition(node, 'Ready').get('message')}"
         return Fault(Cause.RUNTIME if runtime_trouble(node) else Cause.NODE, text, is_unready=True)
-    if sightings.pod_networks.get(name) is False and not parts.observations.is_heard(name):  # the dial is seconds old
+    if _has_dead_pod_network(parts, sightings, name):
         return Fault(Cause.POD_NETWORK, f"hamgr's own pod on {name} is unreachable, while one on a third node answers")
     why = explain_bad_condition(node, since=down_since - SETTLE_S)
     return Fault(Cause.NODE, f"node {name} is sick: {why}") if why else None
+
+
+def may_be_cut_off(parts: Parts, sightings: Sightings, pod: Obj) -> bool:
+    """Return whether its node's pod network is dead, and no connection can tell whether the pod still serves."""
+    is_dead = _has_dead_pod_network(parts, sightings, node_of(pod)) and not pod["spec"].get("hostNetwork")
+    return is_dead and name_server(pod) not in sightings.reached
+
+
+def _has_dead_pod_network(parts: Parts, sightings: Sightings, node: str) -> bool:
+    """The last dial is seconds old, so a heartbeat from the node overrules it."""
+    return sightings.pod_networks.get(node) is False and not parts.observations.is_heard(node)

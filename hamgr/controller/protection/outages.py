@@ -60,9 +60,17 @@ class Outages:
         self._journal.record_down(failover, found.workload, found.why, **data)
 
     def follow(
-        self, failover: Failover, workload: Workload | None, holders: Holders, taking: list[FenceRecord]
+        self,
+        failover: Failover,
+        workload: Workload | None,
+        holders: Holders,
+        taking: list[FenceRecord],
+        siblings: Collection[Failover] = (),
     ) -> None:
-        """Record the outage's beginning or end. It lasts while a claim that is wanted has no serving pod."""
+        """Record the outage's beginning or end. It lasts while a claim that is wanted has no serving pod.
+
+        siblings: the workload's open failovers.
+        """
         wanted = (failover.claims or {NO_CLAIM}) & self._list_wanted_claims(failover, workload) if workload else set()
         fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
         if failover.is_down:  # though its node is back, a running fence may still delete the pod
@@ -78,13 +86,7 @@ class Outages:
         if workload is not None and (failover.is_down or was_down):
             self._note_writers(failover, workload)
         if workload is not None and failover.is_down and not was_down:
-            cause = _CAUSES[holders.losses.get(failover.source)].format(failover.source)
-            unasked = {"unasked": True} if failover.source in holders.losses else {}
-            start = self._describe_start(failover, workload)
-            if move := next((e for e in taking if e.reason.code == SICK_NODE and failover.is_recent(e)), None):
-                cause, unasked = str(move.reason.data["why"]), {"unasked": True}
-                start = {"since": round(move.started_at, 3), "since_by": "its move began", "bound": False}
-            self._journal.record_down(failover, workload, cause, **start, **unasked)
+            self._record_start(failover, workload, holders, taking, siblings)
         elif was_down and not failover.is_down and not wanted:
             self._journal.record_up(failover, workload, "", **self._judge_data(failover, taking))
         elif was_down and not failover.is_down:
@@ -92,6 +94,31 @@ class Outages:
             end = self._describe_end(failover, [users[claim] for claim in sorted(wanted)])
             self._journal.record_up(failover, workload, node_of(pod), **self._judge_data(failover, taking), **end)
             self._watch.note_recovery(failover.workload, {claim: users[claim] for claim in wanted})
+
+    def _record_start(
+        self,
+        failover: Failover,
+        workload: Workload,
+        holders: Holders,
+        taking: list[FenceRecord],
+        siblings: Collection[Failover],
+    ) -> None:
+        """A lost node that had only a waiting pod is not the cause: the outage belongs to the last server's node."""
+        unasked = {"unasked": True} if failover.source in holders.losses else {}
+        last = self._watch.get_last_servers(workload.id)
+        nodes = {node_of(last[claim]) for claim in failover.claims & last.keys()}
+        cause = _CAUSES[holders.losses.get(failover.source)]
+        known = self._list_known_users(failover, workload.namespace)
+        has_only_waited = not any(node_of(pod) == failover.source and has_run(pod) for pod in known)
+        if nodes and unasked and has_only_waited and nodes.isdisjoint(each.source for each in (failover, *siblings)):
+            failover.source, failover.fenced_at = min(nodes), None
+            loss = holders.losses.get(failover.source)
+            cause = _CAUSES[loss] if loss else "its pod on {} has stopped serving"
+        cause, start = cause.format(failover.source), self._describe_start(failover, workload)
+        if move := next((e for e in taking if e.reason.code == SICK_NODE and failover.is_recent(e)), None):
+            cause, unasked = str(move.reason.data["why"]), {"unasked": True}
+            start = {"since": round(move.started_at, 3), "since_by": "its move began", "bound": False}
+        self._journal.record_down(failover, workload, cause, **start, **unasked)
 
     def _describe_end(self, failover: Failover, pods: Collection[Obj]) -> dict[str, Any]:
         """Return whether the pods certainly serve, and since when if no leader saw them begin to."""

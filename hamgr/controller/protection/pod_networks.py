@@ -85,7 +85,12 @@ class PodNetworks(Chore):
         if node == parts.settings.node or parts.observations.is_heard_by_peers(node):
             return None
         thirds = sorted(set(parts.observations.members) - {parts.settings.node, *suspected})
-        return False if any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])) else None
+        if not any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])):
+            return None
+        if self._sightings.pod_networks.get(node) is False:
+            return False
+        self._listed.pop(node, None)  # the silent pod may have been replaced, or the node may be back by now
+        return self._reach_hamgrd(node)
 
     def _reach_hamgrd(self, node: str) -> bool | None:
         """Return None if no pod of hamgrd runs in the node's pod network."""

@@ -14,7 +14,7 @@ from hamgr.controller.protection._doubts import DOUBT_S, list_probe_events, repo
 from hamgr.controller.protection._last_servers import LastServers, Run
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.failover import NO_CLAIM
-from hamgr.controller.protection.node_faults import find_node_fault
+from hamgr.controller.protection.node_faults import find_node_fault, may_be_cut_off
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.sightings import Sightings, name_run, name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
@@ -205,7 +205,7 @@ class ServiceWatch:
     def _is_doubted(self, workload: Workload) -> bool:
         sightings, uids = self.sightings, map(uid_of, workload.pods)
         has_sign = any(uid in sightings.unanswered or uid in sightings.probe_events for uid in uids)
-        return has_sign or any(map(sightings.may_be_cut_off, workload.pods))
+        return has_sign or any(may_be_cut_off(self._parts, sightings, pod) for pod in workload.pods)
 
     def _check(
         self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
@@ -219,7 +219,7 @@ class ServiceWatch:
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
             else:
-                self.findings += report_doubts(workload, pod, self.sightings, now)
+                self.findings += report_doubts(self._parts, self.sightings, workload, pod)
         known = self._services.get(workload.id, {})
         self._services[workload.id] = services = {claim: known[claim] for claim in wanted & known.keys()}
         is_sound = not self._is_doubted(workload)

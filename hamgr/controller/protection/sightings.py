@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from hamgr.kube.objects import Obj, namespace_of, uid_of
 from hamgr.kube.pod_events import PodEvent
-from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.servers import count_restarts
 
@@ -59,11 +58,6 @@ class Sightings:
         """Return whether the server has accepted a connection since it last started."""
         reached = self.reached.get(name_server(pod))
         return reached is not None and reached.run == name_run(pod)
-
-    def may_be_cut_off(self, pod: Obj) -> bool:
-        """Return whether its node's pod network is dead, and no connection can tell whether the pod still serves."""
-        is_dead = self.pod_networks.get(node_of(pod)) is False and not pod["spec"].get("hostNetwork")
-        return is_dead and name_server(pod) not in self.reached
 
     def find_reached_run(self, pod: Obj) -> int | None:
         """Return after how many restarts this pod last accepted a connection, or None if it never has."""

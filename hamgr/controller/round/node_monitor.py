@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from hamgr.api.status import Finding
 from hamgr.cluster.local_proofs import list_unstopped
@@ -17,6 +17,11 @@ from hamgr.fencer.level_table import spec_of
 from hamgr.planner.node_set import WATCHED_ONLY
 
 _ASK_AGAIN_S = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class _Unconfirmed:
+    """The record of a node that has lost its hamgrd and is only presumed alive. Its existence is all that it says."""
 
 
 class NodeMonitor:
@@ -37,7 +42,7 @@ class NodeMonitor:
         self.silent_nodes = SilentNodes(parts, timing)
         self._began = parts.clock()
         self._down_since: dict[str, float] = {}  # node that is lost or fenced: monotonic seconds
-        self._unconfirmed: dict[str, float] = {}  # node that lost its hamgrd, and is only presumed alive: since when
+        self._unconfirmed_since: dict[str, float] = {}  # an earlier leader's records count from `_began`
 
     def judge(
         self, names: Sequence[str], stays_lost: Callable[[str], bool]
@@ -71,10 +76,12 @@ class NodeMonitor:
                 (before, now) == (MembershipState.MEMBER, MembershipState.KUBELET),
             )
             if has_lost_hamgrd and view.is_port_closed and not view.left:
-                self._unconfirmed[node] = self._clock()
-        for node, since in list(self._unconfirmed.items()):
-            if node in self._observations.members or self._observations.renewed_within(node, self._clock() - since):
-                del self._unconfirmed[node]
+                self._unconfirmed_since[node] = self._clock()
+                self._cluster_state.unconfirmed.write(node, _Unconfirmed())
+        for node in sorted(self._cluster_state.unconfirmed.names):
+            for_s = self._clock() - self._unconfirmed_since.get(node, self._began)
+            if node in self._observations.members or self._observations.renewed_within(node, for_s):
+                self._cluster_state.unconfirmed.delete(node)
         lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
         may_return = {node for node in lost if not (observations[node].deleted or self._is_fencing(node))}
         awaited = self.silent_nodes.find_awaited(may_return)
@@ -83,7 +90,7 @@ class NodeMonitor:
     def list_findings(self) -> Iterator[Finding]:
         """Report the nodes that may be down, though they are not lost yet."""
         yield from self.silent_nodes.list_findings()
-        for node in self._unconfirmed:
+        for node in self._cluster_state.unconfirmed.names:
             if self._cluster_state.membership(node) is MembershipState.KUBELET:
                 text = f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
                 yield Finding("member-gone", text, node=node)

@@ -26,3 +26,11 @@ def test_the_other_disk_is_advised_only_if_it_has_the_later_writes(own, other, c
 def test_a_disk_that_cannot_be_read_is_not_advised():
     reports = {"a": DiskReport(is_member=True, gtids={(0, 1): 17}), "b": "its zone is down"}
     assert advise_other_claim("a", OUTDATED_MARKS, reports, "shop") == ""
+
+
+def test_a_restored_copy_advises_the_primarys_disk_although_the_replicas_snapshot_is_later():
+    reports = {
+        "a": DiskReport(is_member=True, gtids={(0, 1): 17}),
+        "b": DiskReport(is_member=True, is_replica=True, has_crashed=True, gtids={(0, 1): 18}),
+    }
+    assert "`hamgr use-disk a -n copy`" in advise_other_claim("b", OUTDATED_MARKS, reports, "copy", is_copy=True)

@@ -113,3 +113,14 @@ def test_the_record_outlasts_the_event_log_and_the_cache(world, is_forced):
     world.pass_time(1)
     (up,) = (each for each in world.events if each.code in ("workload_down", "workload_up"))
     assert up.data["verdict"] == ("unproved" if is_forced else "stopped")
+
+
+def test_a_lost_node_that_had_only_a_waiting_pod_is_not_blamed_for_the_outage(world):
+    world.add_pod("db", 2, "n2", {"phase": "Pending"})
+    world.crash("n2")
+    world.pass_time(15)
+    world.run_server(is_ready=False, since_s=900)
+    world.pass_time(1)
+    assert [(each.node, each.text) for each in world.events if each.code == "workload_down"] == [
+        ("n3", "default/deployment/db is down: its pod on n3 has stopped serving")
+    ]

@@ -26,7 +26,7 @@ class DialingWorld(SickWorld):
     """The leader is on n1. Each node has a pod of hamgrd. unreachable: names of pods. listed: None is forbidden."""
 
     def __init__(self):
-        self.stored, self.connections, self.unreachable = {}, 0, set()
+        self.stored, self.connections, self.unreachable, self.hamgrd_suffix = {}, 0, set(), ""
         self.listed = {"networkpolicies": [], "events": []}
         super().__init__()
 
@@ -63,7 +63,7 @@ class DialingWorld(SickWorld):
                 raise Forbidden(403, "Forbidden", "no right")
             return SimpleNamespace(items=list(self.listed[plural]))
         node = field_selector.partition("=")[2]
-        status = {"phase": "Running", "podIP": f"address-of-hamgrd-{node}"}
+        status = {"phase": "Running", "podIP": f"address-of-hamgrd-{node}{self.hamgrd_suffix}"}
         hamgrd = {"metadata": {"labels": {"app.kubernetes.io/component": "hamgrd"}}, "spec": {}, "status": status}
         return SimpleNamespace(items=[hamgrd, *(pod for pod in self.kube.list(POD) if node_of(pod) == node)])
 
@@ -135,6 +135,15 @@ def test_a_backup_job_on_a_protected_claim_does_not_erase_that_the_server_has_an
     world.kube.put(POD, {"metadata": metadata, "spec": spec, "status": server["status"]})
     world.pass_time()
     assert list(world.stored) == ["default/data-db"]
+
+
+def test_the_old_address_of_a_replaced_hamgrd_does_not_prove_a_dead_pod_network(world):
+    world.parts.observations.is_heard_by_peers = lambda _: True
+    world.unreachable = {"hamgrd-n3"}
+    world.pass_time(4)
+    world.hamgrd_suffix, world.parts.observations.is_heard_by_peers = "-next", lambda _: False
+    world.pass_time(2)
+    assert (world.sightings.pod_networks, world.read_bar()) == ({"n3": True}, {})
 
 
 def test_a_rebooted_node_gets_time_to_give_its_pods_new_addresses(world):

@@ -10,6 +10,7 @@ from hamgr.controller.status.protection_alerts import FLAPPING_LASTS_S, KEY, LAS
 from hamgr.store.shared import StoredRecord
 
 WARNING, ALL_CLEAR = "cannot_fail_over", "can_fail_over"
+PODS = {"db-1": "n1"}
 
 
 class Site:
@@ -31,10 +32,10 @@ class Site:
     def tell(self, event):
         self.sent.append(message_of(event))
 
-    def hold(self, code="", seconds=LASTS_S + 2, text="the reason"):
+    def hold(self, code="", seconds=LASTS_S + 2, text="the reason", node=""):
         """Let every workload have this finding for a while, and return the tasks of the new messages."""
-        protected = () if code == "label-lost" else tuple(WorkloadStatus(name, 1) for name in self.names)
-        findings = tuple(Finding(code, text, resource=name) for name in self.names if code)
+        protected = () if code == "label-lost" else tuple(WorkloadStatus(name, 1, pods=PODS) for name in self.names)
+        findings = tuple(Finding(code, text, resource="" if node else name, node=node) for name in self.names if code)
         self.status, self.sent = StatusDoc("c", protected=protected, findings=findings), []
         for _ in range(int(seconds)):
             self.time += 1
@@ -83,6 +84,12 @@ def test_a_failover_ends_with_an_all_clear_even_from_another_leader(site):
 def test_the_all_clear_waits_until_the_workload_serves(site, code):
     assert site.hold(code) + site.hold() == []
     assert [site.hold(each) for each in ("no-second-node", code, "")] == [[WARNING], [], [ALL_CLEAR]]
+
+
+@pytest.mark.parametrize("code", ["member-gone", "node-silent"])
+def test_the_all_clear_waits_while_the_node_of_the_workloads_pod_may_be_down(site, code):
+    site.hold("no-second-node")
+    assert (site.hold(code, node="n1"), site.hold(code, node="n2")) == ([], [ALL_CLEAR])
 
 
 def test_the_answer_is_not_yes_while_no_pod_serves(site):
