@@ -18,7 +18,7 @@ namespaces: [default]
 # Lets `hamgr protect` work in every namespace. hamgrd may then delete and patch any pod.
 protectAllNamespaces: false
 # Gives hamgrd only the rights of `hamgr protect`, and confines its pods and patches by admission policies (docs/reference/security.md).
-# `adopt`, `replicate` and a cluster file's pods need false.
+# `adopt`, `replicate` and a cluster file's pods need false. With true, run `kubectl hamgr purge` after an uninstall.
 protectOnly: false
 # With protectOnly, false keeps hamgrd from reading Secrets in `namespaces`. It then cannot warn that a replacement lacks one.
 readSecrets: true
@@ -133,6 +133,7 @@ networkPolicy:
 admissionPolicies: false
 # ValidatingAdmissionPolicies that refuse a manifest which would start a server on a disk of a replicated set or on a stale
 # one, or send writers to a replica. Once installed they stay, also after an uninstall (docs/modes/replication-safety.md).
+# With protectOnly they are installed only if a claim has the mark of a former set.
 guardSets: true
 
 # Permissions for `snapshot_class` of the agent `volume`, in `namespaces`: create and delete VolumeSnapshots, and create claims.

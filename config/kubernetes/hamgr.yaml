@@ -277,6 +277,8 @@ spec:
         - name: hamgrd
           image: "hamgr:0.5.0"
           imagePullPolicy: IfNotPresent
+          # For the doctor, which quotes why a container has crashed.
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: HAMGR_NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
@@ -361,6 +363,20 @@ spec:
   scopeSelector:
     matchExpressions:
       - {scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical]}
+---
+# For users of `kubectl hamgr status`, `why`, `incident` and `events`. It shows the workloads of all namespaces.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: hamgr-viewer
+  namespace: hamgr-system
+  labels:
+    app.kubernetes.io/name: hamgr
+    app.kubernetes.io/instance: hamgr
+    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/managed-by: Helm
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-status-main], verbs: [get]}
 ---
 apiVersion: v1
 kind: ServiceAccount

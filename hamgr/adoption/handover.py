@@ -29,6 +29,7 @@ from hamgr.kube.objects import (
     LABEL_SERVES,
     POD,
     PVC,
+    REPLICA_SET,
     STATEFUL_SET,
     VOLUME_ATTACHMENT,
     Kind,
@@ -49,7 +50,6 @@ from hamgr.kube.volumes import attached_pv, before_scaling
 from hamgr.kube.workloads import has_gate, is_adopted
 from hamgr.store.errors import StoreUnavailable
 
-_REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
 _RESERVED_CLAIMS = "hamgr-claims"
 _POLL_S = 0.3
 UNDO_S = 600.0
@@ -196,11 +196,11 @@ class Handover:
         """Return the workload's ReplicaSets."""
         sets, uid = [], uid_of(self.workload.obj)
         with suppress(Forbidden):  # who only prints the steps may lack the right
-            sets = self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items
+            sets = self.kube.list(REPLICA_SET.collection(self.workload.namespace)).items
         return [one for one in sets if any(o["uid"] == uid for o in listed_in(one["metadata"], "ownerReferences"))]
 
     def delete_revisions(self, is_harmful: Callable[[Obj], bool]) -> None:
-        self._delete(_REPLICA_SET, filter(is_harmful, self.list_revisions()))
+        self._delete(REPLICA_SET, filter(is_harmful, self.list_revisions()))
 
     def reread(self) -> Handover:
         return replace(self, workload=Workload.read(self.kube, str(self.workload), self.workload.namespace))

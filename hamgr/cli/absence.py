@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 
 from hamgr.api.exits import Exit
@@ -10,24 +10,26 @@ from hamgr.cli.connection import Target, find_own_namespace
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import given_namespace
 from hamgr.cli.kubernetes import open_as_user
-from hamgr.cli.published import PublishedStore
+from hamgr.cli.published import NothingPublished, PublishedStore
 from hamgr.cli.status import fetch
+from hamgr.doctor.own_pods import explain_own_pods
 from hamgr.doctor.preview import Preview
 from hamgr.kube.connection import find_namespace
-from hamgr.kube.errors import Forbidden
+from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import Install, find_install, find_install_by_labels
+from hamgr.kube.namespaces import is_deleted
 from hamgr.store.errors import StoreError
 from hamgr.store.membership import MEMBERS
 from hamgr.store.store import Store
 
 
 class Absence(CommandError):
-    """No hamgrd can be asked. is_installed: None if the caller may not see that."""
+    """No hamgrd can be asked. is_installed: None if the caller may not see that. causes: why pods do not run."""
 
-    def __init__(self, message: str, code: int, *, is_installed: bool | None) -> None:
-        super().__init__(message, code)
-        self.is_installed = is_installed
+    def __init__(self, message: str, code: int, *, is_installed: bool | None, causes: Sequence[str] = ()) -> None:
+        super().__init__(".\n".join((message, *causes)), code)
+        self.is_installed, self.causes = is_installed, causes
 
 
 def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> Store:
@@ -50,6 +52,8 @@ def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> 
                 return store
             else:
                 why, is_alive = "no hamgrd runs, so nothing fails over", False
+    except NothingPublished as error:
+        raise _explain(where, error.fact, error.code) from None
     except CommandError as error:
         if error.code not in (Exit.NO_OBJECT, Exit.NO_PERMISSION):
             raise
@@ -71,14 +75,29 @@ def _explain(where: Target, why: str, code: int, *, is_alive: bool = False) -> A
             install = Install(namespace) if is_alive else _find_any_install(kube)
         except Forbidden:
             return Absence(f"Cannot tell whether hamgr is installed: {why}", code, is_installed=None)
-    if install is None:
-        return Absence("hamgr is not installed, so nothing fails over yet", Exit.NO_OBJECT, is_installed=False)
+        if install is None:
+            return Absence("hamgr is not installed, so nothing fails over yet", Exit.NO_OBJECT, is_installed=False)
+        if install.release and is_deleted(kube, install.namespace, or_gone=True):
+            text = (
+                f"hamgr's namespace {install.namespace} was deleted without `helm uninstall`, so nothing fails over. "
+                f"Install it there again as release {install.release}, or remove the rest with `kubectl hamgr purge`"
+            )
+            return Absence(text, Exit.NO_OBJECT, is_installed=False)
+        causes = explain_own_pods(kube, install)
     text = f"hamgr is installed in namespace {install.namespace}"
     if install.namespace != namespace:
         text += f", not in {namespace}: add --hamgr-namespace {install.namespace}"
     else:
-        text += f", but cannot be asked: {why}. See `kubectl -n {namespace} get pods`"
-    return Absence(text, Exit.UNAVAILABLE if code == Exit.NO_OBJECT else code, is_installed=True)
+        text += f", but cannot be asked: {why}" + ("" if causes else f". See `kubectl -n {namespace} get pods`")
+    return Absence(text, Exit.UNAVAILABLE if code == Exit.NO_OBJECT else code, is_installed=True, causes=causes)
+
+
+def find_pod_problems(where: Target) -> list[str]:
+    """Return why some pods of a hamgr that answers do not run, as far as the caller may see them."""
+    if where.open is not None:
+        with open_as_user(where) as kube, suppress(KubeError):
+            return explain_own_pods(kube, find_install(kube) or Install(find_own_namespace(where)))
+    return []
 
 
 def _find_any_install(kube: Kube) -> Install | None:

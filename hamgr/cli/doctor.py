@@ -15,7 +15,7 @@ from hamgr.api.requests import Candidate, CheckResult, Diagnose, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten
 from hamgr.api.verdict import Verdict, Verdicts, is_obstacle, judge
 from hamgr.api.wire import to_value
-from hamgr.cli.absence import Absence, open_preview, open_running_store
+from hamgr.cli.absence import Absence, find_pod_problems, open_preview, open_running_store
 from hamgr.cli.cluster_file import read_cluster_file
 from hamgr.cli.connection import Target, open_store, target
 from hamgr.cli.exits import CommandError
@@ -43,7 +43,8 @@ _OLD_LEADER = CheckResult(
 
 @dataclass(frozen=True, slots=True)
 class _Report:
-    """condition: under which the verdicts on the candidates hold. blindness: as in `Preview`."""
+    """condition: under which the verdicts on the candidates hold. blindness: as in `Preview`. pods: why hamgr's own
+    do not run."""
 
     diagnosis: Diagnosis
     status: StatusDoc
@@ -52,6 +53,7 @@ class _Report:
     code: int
     is_installed: bool | None = True
     blindness: str = ""
+    pods: tuple[str, ...] = ()
 
 
 def _check_state(status: StatusDoc, verdicts: Iterable[Verdict], known: Diagnosis) -> CheckResult:
@@ -110,7 +112,10 @@ def _examine_with_leader(where: Target, file: Path | None) -> _Report:
     else:
         conclusion = f"No check found an obstacle to a failover{' of what hamgr protects' if candidates else ''}."
     code = Exit.OK if diagnosis.passed else Exit.ERROR
-    return _Report(replace(diagnosis, candidates=candidates), checked, "if you protected them", conclusion, code)
+    if pods := () if file else tuple(find_pod_problems(where)):
+        conclusion = "\n".join((conclusion, "Some of hamgr's own pods are not ready.", *(f"{each}." for each in pods)))
+    diagnosis = replace(diagnosis, candidates=candidates)
+    return _Report(diagnosis, checked, "if you protected them", conclusion, code, pods=pods)
 
 
 def _examine_alone(where: Target, absence: Absence, *, with_dry_runs: bool) -> _Report:
@@ -125,9 +130,8 @@ def _examine_alone(where: Target, absence: Absence, *, with_dry_runs: bool) -> _
     elif not diagnosis.candidates:
         conclusion = f"Found no workload with a ReadWriteOnce disk to protect.\n{conclusion}"
     condition = "if it ran with the suggested values and its default fencing"
-    return _Report(
-        diagnosis, StatusDoc(""), condition, conclusion, absence.code, absence.is_installed, preview.blindness
-    )
+    report = _Report(diagnosis, StatusDoc(""), condition, conclusion, absence.code, absence.is_installed)
+    return replace(report, blindness=preview.blindness, pods=tuple(absence.causes))
 
 
 def _suggest_values(where: Target, report: _Report) -> tuple[dict[str, object], str]:
@@ -151,6 +155,7 @@ def _describe(report: _Report) -> dict[str, object]:
         "zones": judge_zone_losses(report.status),
         "installed": report.is_installed,
         "conclusion": report.conclusion,
+        "own-pods": list(report.pods),
         "candidates": candidates,
     }
 
@@ -211,5 +216,6 @@ def doctor(
     if output != TEXT:
         click.echo(as_document(_describe(report) | {"values": values}, output))
     else:
-        click.echo("\n".join((*_render(report, where), "", values_file)).rstrip())
+        is_down = bool(report.pods) and report.code == Exit.UNAVAILABLE  # the values would hide the cause
+        click.echo("\n".join((*_render(report, where), "", "" if is_down else values_file)).rstrip())
     return report.code

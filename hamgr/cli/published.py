@@ -21,6 +21,14 @@ from hamgr.store.store import Store, TxnResult
 from hamgr.store.values import Entry, Snapshot
 
 _READ_S = 10.0
+_DEFAULT_CLUSTER = "main"  # the chart's
+
+
+class NothingPublished(CommandError):
+    def __init__(self, namespace: str, cluster: str) -> None:
+        self.fact = f"found no status {cluster and f'of cluster {cluster} '}in namespace {namespace}"
+        text = f"{self.fact}. `hamgr doctor` says where hamgr is installed, and why its pods do not run"
+        super().__init__(text, Exit.NO_OBJECT)
 
 
 def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
@@ -38,10 +46,10 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
         raise CommandError(error.message, Exit.NO_PERMISSION) from None
     except Forbidden as error:
         text = (
-            f"{error.message}. To read the status, you need permission to get and list configmaps in {namespace}. "
-            "Commands such as `protect` need the Role hamgr-operator there (with the profile etcd, the right to exec "
-            "into hamgrd's pods), which controls all of hamgr. Without it, you can set the label "
-            "hamgr.io/protect=true on your workload yourself"
+            f"{error.message}. To read the status, you need the Role hamgr-viewer in {namespace}, and --cluster unless "
+            f"the cluster's name is {_DEFAULT_CLUSTER}. Commands such as `protect` need the Role hamgr-operator there "
+            "(with the profile etcd, the right to exec into hamgrd's pods), which controls all of hamgr. Without it, "
+            "you can set the label hamgr.io/protect=true on your workload yourself"
         )
         raise CommandError(text, Exit.NO_PERMISSION) from None
     except KubeError as error:
@@ -50,14 +58,12 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
         raise CommandError(f"what the leader has published in {namespace} cannot be read: {error}") from None
 
 
-def _explain_no_status(kube: Kube, namespace: str, cluster: str) -> str:
+def _explain_no_status(kube: Kube, namespace: str, cluster: str) -> CommandError:
     with suppress(Forbidden):
         if find_install(kube) is None:
-            return "hamgr is not installed, so nothing fails over yet. `hamgr doctor` works without it"
-    return (
-        f"found no status {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: "
-        f"check `kubectl -n {namespace} get pods`, or set --hamgr-namespace"
-    )
+            text = "hamgr is not installed, so nothing fails over yet. `hamgr doctor` works without it"
+            return CommandError(text, Exit.NO_OBJECT)
+    return NothingPublished(namespace, cluster)
 
 
 def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
@@ -65,11 +71,14 @@ def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
         try:
             return kube.get(CONFIG_MAP.path(name_of(cluster), namespace), timeout_s=_READ_S)
         except NotFound:
-            raise CommandError(_explain_no_status(kube, namespace, cluster), Exit.NO_OBJECT) from None
-    listed = kube.list(CONFIG_MAP.collection(namespace), label_selector=LABEL_CLUSTER).items
+            raise _explain_no_status(kube, namespace, cluster) from None
+    try:
+        listed = kube.list(CONFIG_MAP.collection(namespace), label_selector=LABEL_CLUSTER).items
+    except Forbidden:  # the Role hamgr-viewer allows one name
+        return _find(kube, namespace, _DEFAULT_CLUSTER)
     maps = [each for each in listed if FIELD in (each.get("binaryData") or {})]
     if not maps:
-        raise CommandError(_explain_no_status(kube, namespace, cluster), Exit.NO_OBJECT)
+        raise _explain_no_status(kube, namespace, cluster)
     if len(maps) > 1:
         names = ", ".join(sorted(labels_of(each)[LABEL_CLUSTER] for each in maps))
         raise CommandError(f"there are several clusters: choose one with --cluster: {names}", Exit.USAGE)
@@ -109,7 +118,7 @@ class PublishedStore(Store):
 
     def _refuse(self) -> NoReturn:
         raise StoreUnavailable(
-            "the published state can only be read: status, incident, events, fence history. Other commands need the "
-            "right to list and `kubectl exec` into a ready hamgrd pod, or etcd's address in HAMGR_CONFIG. In the light "
-            "profile they need the Role hamgr-operator"
+            "the published state can only be read: status, why, incident, events, fence history. Other commands need "
+            "the right to list and `kubectl exec` into a ready hamgrd pod, or etcd's address in HAMGR_CONFIG. In the "
+            "light profile they need the Role hamgr-operator"
         )

@@ -11,6 +11,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "protect": ("hamgr.cli.protect", "protect", "Make a workload fail over when its node dies."),
     "unprotect": ("hamgr.cli.protect", "unprotect", "End a workload's protection."),
     "untaint": ("hamgr.cli.protect", "untaint", "Remove hamgr's taints from all nodes, after an uninstall."),
+    "purge": ("hamgr.cli.purge", "purge", "Remove what is left of hamgr after `helm uninstall`."),
     "adopt": ("hamgr.cli.adopt", "adopt", "Let hamgr run the pod of a Deployment or StatefulSet."),
     "release": ("hamgr.cli.release", "release", "Give a workload back to Kubernetes."),
     "replicate": ("hamgr.cli.replicate", "replicate", "Turn a single MariaDB into a pair across two zones."),
@@ -65,7 +66,8 @@ SIMULATE_SUMMARY = "Show what the cluster would do, from a file or live."
 
 TASKS = {
     "Protect workloads": (
-        "doctor protect status why list drill incident events fence maintenance alert web report unprotect version"
+        "doctor protect status why list drill incident events fence maintenance alert web report unprotect purge "
+        "version"
     ),
     "Run resources from a cluster file": "adopt release replicate unreplicate apply verify config set import simulate",
     "Inspect resources": "locate show constraints options overrides agents wait",

@@ -15,6 +15,7 @@ from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.dns_pods import select_dns_pods
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
+from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import LEASE, POD, PV, SERVICE, Obj, name_of
 
 NEVER_SUGGESTED = "kube-system"
@@ -35,13 +36,19 @@ class Value(NamedTuple):
 
 
 def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | None = None) -> list[Value]:
-    """installed: the present release's values, from which nothing is taken away. Raises KubeError."""
+    """installed: the present release's values, from which only deleted namespaces are taken away.
+
+    Raises KubeError.
+    """
     present = installed or _NEW_INSTALL
     used = {each.workload.partition("/")[0] for each in workloads}
     fenceable = (each for each in workloads if all(finding.code != "unfenceable" for finding in each.findings))
     wanted = {each.workload.partition("/")[0] for each in fenceable} - {NEVER_SUGGESTED}
     namespaces = add_namespaces(present, () if present.get("protectAllNamespaces") else wanted)
     about_namespaces = "hamgrd may delete pods and read Secrets in these namespaces. Remove those that you do not need."
+    if deleted := [name for name in namespaces if name not in used and is_deleted(kube, name, or_gone=True)]:
+        namespaces = [name for name in namespaces if name not in deleted]
+        about_namespaces += f" Left out, because they no longer exist: {some_of(deleted)}."
     if left_out := sorted(used - wanted - set(namespaces)):
         about_namespaces += f" Left out, because the doctor's answer for their workloads is no: {some_of(left_out)}."
     drivers = {

@@ -18,7 +18,7 @@ from hamgr.kube.errors import Conflict, Invalid, NotFound
 from hamgr.kube.fence_taint import replace_taint, set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, SICK, has_taint
-from hamgr.kube.objects import ANNOTATION_FENCE, NODE, annotations_of, revision_of, uid_of
+from hamgr.kube.objects import ANNOTATION_FENCE, NODE, annotations_of, name_of, revision_of, uid_of
 from hamgr.kube.volumes import in_use
 
 _ATTEMPTS = 5
@@ -75,6 +75,12 @@ def isolate_new_node(kube: Kube, records: Sequence[FenceRecord]) -> None:
     status = {"volumesInUse": list(dict.fromkeys((*in_use(node), *marks)))}
     kube.patch_merge(f"{path}/status", {"metadata": version, "status": status})
     kube.patch_merge(path, {"metadata": {"uid": uid_of(node), "annotations": {ANNOTATION_FENCE: records[0].id}}})
+
+
+def list_tainted_nodes(kube: Kube) -> list[str]:
+    """Return the nodes from which `unfence_by_order` would remove something. Raises KubeError."""
+    nodes = kube.list(NODE.collection()).items
+    return [name_of(n) for n in nodes if effects.untaint_patch(n) or has_taint(n, FENCED) or has_taint(n, SICK)]
 
 
 def unfence_by_order(kube: Kube, node: str) -> bool:

@@ -28,7 +28,7 @@ _OPT_OUTS = {
 }
 _LITTLE = {"cpu": "10m", "memory": "32Mi"}  # a quota admits no pod that names none
 _AFTER_THE_PULL = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
-_NO_PULL = (
+NO_PULL = (
     "ErrImagePull",
     "ImagePullBackOff",
     "InvalidImageName",
@@ -162,7 +162,7 @@ def why_not_pulled(pod: Mapping[str, Any]) -> str:
     if has_ended(pod):
         return str(pod["status"].get("message") or pod["status"].get("reason") or "its pod has ended")
     waiting = _waiting(pod)
-    return str(waiting.get("message") or waiting["reason"]) if waiting.get("reason") in _NO_PULL else ""
+    return str(waiting.get("message") or waiting["reason"]) if waiting.get("reason") in NO_PULL else ""
 
 
 def _status(pod: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -11,10 +11,11 @@ from typing import NamedTuple
 
 from hamgr.kube.errors import Invalid, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, SECRET, Obj, annotations_of, labels_of, listed_in, namespace_of
+from hamgr.kube.objects import DAEMON_SET, DEPLOYMENT, SECRET, Obj, annotations_of, labels_of, listed_in, namespace_of
 from hamgr.nesting import load_json
 
 DEFAULT_NAMESPACE, DEFAULT_RELEASE = "hamgr-system", "hamgr"
+CHART_LABEL = ("app.kubernetes.io/name", "hamgr")
 _BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/hamgrd"
 _RELEASE = "meta.helm.sh/release-name"
 
@@ -40,10 +41,24 @@ def find_install(kube: Kube) -> Install | None:
     return Install(next(filter(None, namespaces), DEFAULT_NAMESPACE), annotations_of(binding).get(_RELEASE, ""))
 
 
+def is_orphaned(kube: Kube, install: Install) -> bool:
+    """Return whether the release's namespace was deleted without an uninstall. Raises KubeError."""
+    try:
+        kube.get(f"/api/v1/namespaces/{install.namespace}/serviceaccounts/hamgrd")
+    except NotFound:
+        return True
+    return False
+
+
+def find_owner(obj: Obj) -> Install:
+    """Return the Helm release that owns an object; its fields are empty if none does."""
+    return Install(annotations_of(obj).get("meta.helm.sh/release-namespace", ""), annotations_of(obj).get(_RELEASE, ""))
+
+
 def find_install_by_labels(kube: Kube) -> Install | None:
     """For a user who may not read bindings. Any tenant can set labels, so send nothing there. Raises KubeError."""
-    for path in (DEPLOYMENT.collection(), f"{DEPLOYMENT.base}/daemonsets"):
-        if found := kube.list(path, label_selector="app.kubernetes.io/name=hamgr").items:
+    for path in (DEPLOYMENT.collection(), DAEMON_SET.collection()):
+        if found := kube.list(path, label_selector="=".join(CHART_LABEL)).items:
             return Install(namespace_of(found[0]), annotations_of(found[0]).get(_RELEASE, ""))
     return None
 

@@ -87,6 +87,8 @@ NETWORK_POLICY = Kind("NetworkPolicy", "/apis/networking.k8s.io/v1", "networkpol
 BUDGET = Kind("PodDisruptionBudget", "/apis/policy/v1", "poddisruptionbudgets")
 DEPLOYMENT = Kind("Deployment", "/apis/apps/v1", "deployments")
 STATEFUL_SET = Kind("StatefulSet", "/apis/apps/v1", "statefulsets")
+DAEMON_SET = Kind("DaemonSet", "/apis/apps/v1", "daemonsets")
+REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
 
 
 def name_of(obj: Mapping[str, Any]) -> str:

@@ -153,8 +153,41 @@ def test_an_invalid_value_that_earlier_charts_ignored_is_named_by_the_notes_and_
         ("fencing: {devices: [{id: a, agent: cloud}, {id: a, agent: cloud}]}", "fencing.devices[1] must have an id"),
         ("settings: {times: {settle: long}}", "settings.times.settle must be a duration"),
         ("namespaces: shop", "want array"),
+        ("namespaces: ['*']", "set protectAllNamespaces=true"),
+        ("namespaces: [no]", "put the name in quotes"),
+        ("namespaces: ['a,b']", 'namespaces lists "a,b", which is not'),
+        ("image: {repository: 'hamgr:v1', tag: v2}", "has a tag already"),
     ],
 )
 def test_a_value_that_never_worked_or_would_weaken_fencing_is_refused_by_its_name(values, error):
     with pytest.raises(helm.HelmError, match=re.escape(error)):
         render(values)
+
+
+@pytest.mark.parametrize("mode", ["protectOnly: true", "admissionPolicies: true"])
+@pytest.mark.parametrize(("typed", "names"), [("null", set()), ("[2024, 'no', 2024.0]", {"2024", "no"})])
+def test_namespaces_may_be_empty_or_look_like_another_type(mode, typed, names):
+    files = helm.Chart.load(CHART).render(yaml.safe_load(f"{{{mode}, namespaces: {typed}}}"), name="a", namespace="ha")
+    objects = (each for name, text in files.items() if name.endswith("yaml") for each in yaml.safe_load_all(text))
+    found = {each["metadata"]["namespace"] for each in objects if each and each["kind"] == "Role"}
+    assert found == {"ha", "kube-node-lease", *names}
+
+
+@pytest.mark.parametrize(
+    ("image", "rendered"),
+    [
+        ("{repository: 'example.com:5000/hamgr', tag: v1}", "example.com:5000/hamgr:v1"),
+        ("{repository: 'example.com:5000/hamgr:v1'}", "example.com:5000/hamgr:v1"),
+        ("{repository: 'hamgr@sha256:0a'}", "hamgr@sha256:0a"),
+        ("{repository: 'hamgr@sha256', tag: 0a}", "hamgr@sha256:0a"),
+    ],
+)
+def test_the_repository_may_have_a_port_a_tag_or_a_digest(image, rendered):
+    assert find_pod(render(f"image: {image}")[0])["spec"]["containers"][0]["image"] == rendered
+
+
+def test_an_install_that_only_protects_has_no_policy_for_sets():
+    def count(values):
+        return sum(name.startswith("hamgr-sets-") for _, name in render(values)[0])
+
+    assert (count("protectOnly: false"), count("protectOnly: true")) == (8, 0)

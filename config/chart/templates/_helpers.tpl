@@ -37,15 +37,32 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.etcd.secret | default (printf "%s-etcd" .Release.Name) }}
 {{- end }}
 
+{{/* The value `namespaces` as a JSON list of texts. Fails for an entry that cannot be a namespace. */}}
+{{- define "hamgr.givenNamespaces" -}}
+{{- $names := list }}
+{{- range .Values.namespaces | default list }}
+{{- $name := include "hamgr.text" . }}
+{{- if contains "*" $name }}
+{{- fail "namespaces takes no patterns: list the names, or set protectAllNamespaces=true" }}
+{{- else if kindIs "bool" . }}
+{{- fail (printf "namespaces has an entry that YAML reads as %s: put the name in quotes" $name) }}
+{{- else if not (regexMatch "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$" (trim $name)) }}
+{{- fail (printf "namespaces lists %s, which is not the name of a namespace: write a list such as [shop, billing]" (toJson .)) }}
+{{- end }}
+{{- $names = append $names (trim $name) }}
+{{- end }}
+{{- uniq $names | toJson }}
+{{- end }}
+
 {{/*
-The value `namespaces` as JSON. An upgrade leaves out the deleted ones, in which it could create no Role. Without a
-cluster, as under `helm template`, no lookup finds anything.
+The same list, but an upgrade leaves out the deleted namespaces, in which it could create no Role. Without a cluster,
+as under `helm template`, no lookup finds anything.
 */}}
 {{- define "hamgr.namespaces" -}}
-{{- $names := .Values.namespaces | default list | uniq }}
+{{- $names := include "hamgr.givenNamespaces" . | fromJsonArray }}
 {{- if and .Release.IsUpgrade (lookup "v1" "Namespace" "" "kube-system") }}
 {{- range $name := $names }}
-{{- if ne (dig "status" "phase" "" (lookup "v1" "Namespace" "" (toString $name))) "Active" }}
+{{- if ne (dig "status" "phase" "" (lookup "v1" "Namespace" "" $name)) "Active" }}
 {{- $names = without $names $name }}
 {{- end }}
 {{- end }}
@@ -70,7 +87,7 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 {{- /* hamgr's own namespace has a Role and a RoleBinding named hamgrd already. */}}
 {{- $role := ternary "hamgrd-resources" "hamgrd" (eq $namespace $root.Release.Namespace) }}
 ---
-{{ $document | replace "\n  name: hamgrd\n" (printf "\n  name: %s\n" $role) | replace "namespace: EACH" (printf "namespace: %s" $namespace) | trim }}
+{{ $document | replace "\n  name: hamgrd\n" (printf "\n  name: %s\n" $role) | replace "namespace: EACH" (printf "namespace: %s" (toYaml $namespace)) | trim }}
 {{- end }}
 {{- else }}
 ---

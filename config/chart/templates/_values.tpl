@@ -107,8 +107,16 @@ to .notes and .invalid. No message shows a value, which may hold a token.
 {{- end }}
 {{- end }}
 
+{{/* image.repository may end with a tag or a digest of its own. */}}
 {{- define "hamgr.image" -}}
-{{ .Values.image.repository }}:{{ include "hamgr.text" (.Values.image.tag | default .Chart.AppVersion) }}
+{{- $repository := toString .Values.image.repository }}
+{{- if not (regexMatch ":[^/]*$" $repository) }}
+{{- $repository }}:{{ include "hamgr.text" (.Values.image.tag | default .Chart.AppVersion) }}
+{{- else if .Values.image.tag }}
+{{- fail (printf "image.repository %s has a tag already: remove it there, or remove image.tag" $repository) }}
+{{- else }}
+{{- $repository }}
+{{- end }}
 {{- end }}
 
 {{/* image.pullSecrets and imagePullSecrets, as JSON for a pod. */}}

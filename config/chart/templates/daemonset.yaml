@@ -90,6 +90,8 @@ spec:
         - name: hamgrd
           image: "{{ include "hamgr.image" . }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # For the doctor, which quotes why a container has crashed.
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: HAMGR_NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}

@@ -54,6 +54,8 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hamgr-operator}
 subjects:
   - {kind: ServiceAccount, name: hamgrd, namespace: {{ .Release.Namespace }}}
+  {{- if not .Values.protectOnly }}
   # The hook of `helm uninstall`.
   - {kind: ServiceAccount, name: {{ .Release.Name }}-release, namespace: {{ .Release.Namespace }}}
+  {{- end }}
 {{- end }}

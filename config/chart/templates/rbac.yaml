@@ -1,3 +1,4 @@
+{{- include "hamgr.checkOnlyRelease" . -}}
 {{ include "hamgr.manifests" (list . "files/rbac.yaml") | list . | include "hamgr.withCloudRole" }}
 {{- if include "hamgr.isOn" .Values.snapshots }}
 {{ include "hamgr.manifests" (list . "files/rbac-snapshots.yaml") }}

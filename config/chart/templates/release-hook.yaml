@@ -1,8 +1,9 @@
 {{- /*
 Gives all workloads back to Kubernetes before `helm uninstall` removes hamgr. The lookup finds nothing under
-`helm template`: applied as a plain manifest, this Job would release everything at once.
+`helm template`: applied as a plain manifest, this Job would release everything at once. With protectOnly there is
+nothing to release.
 */}}
-{{- if lookup "v1" "Namespace" "" "kube-system" }}
+{{- if and (not .Values.protectOnly) (lookup "v1" "Namespace" "" "kube-system") }}
 {{- $name := printf "%s-release" .Release.Name }}
 {{- $hook := dict "helm.sh/hook" "pre-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 apiVersion: v1
@@ -17,6 +18,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list]}
@@ -28,21 +30,22 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 {{- /*
 Not hooks: Helm could not create one in a namespace that was deleted since, and the uninstall would fail. Their
-ServiceAccount is created only by the uninstall. With protectOnly there is nothing to release.
+ServiceAccount is created only by the uninstall.
 */}}
-{{- range .Values.protectOnly | empty | ternary (include "hamgr.namespaces" . | fromJsonArray) list }}
+{{- range include "hamgr.namespaces" . | fromJsonArray }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-workloads
-  namespace: {{ . }}
+  namespace: {{ toYaml . }}
 rules:
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, patch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [list, delete]}
@@ -55,7 +58,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}-workloads
-  namespace: {{ . }}
+  namespace: {{ toYaml . }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-workloads}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace }}}

@@ -1,8 +1,9 @@
 {{- /*
 Removes the taints of nodes that are still fenced, once hamgrd can set no more. The lookup finds nothing under
-`helm template`, where this Job would run at installation.
+`helm template`, where this Job would run at installation. With protectOnly, `hamgr purge` removes the taints instead,
+so that an image which cannot run does not block the uninstall.
 */}}
-{{- if lookup "v1" "Namespace" "" "kube-system" }}
+{{- if and (not .Values.protectOnly) (lookup "v1" "Namespace" "" "kube-system") }}
 {{- $name := printf "%s-untaint" .Release.Name }}
 {{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 apiVersion: v1
@@ -16,6 +17,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch]}
@@ -24,6 +26,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
   annotations: {{- toYaml $hook | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
 subjects:

@@ -13,7 +13,8 @@ from hamgr.kube.objects import SERVICE, Obj, name_of
 _POLICY_API = "/apis/admissionregistration.k8s.io/v1"
 _NO_POLICY = (
     "no admission policy refuses a manifest that starts a second server or sends clients to a replica. Upgrade the "
-    "chart, or apply config/admission-sets.yaml; if the policies were deleted and applied again, restart kube-apiserver"
+    "chart, or apply config/admission-sets.yaml. Policies that were deleted and installed again take effect only with "
+    "the API server's next start, as in a Kubernetes upgrade; until then, hamgr's leader undoes such a change"
 )
 
 

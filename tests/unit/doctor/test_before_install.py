@@ -16,7 +16,7 @@ from hamgr.cli import doctor
 from hamgr.cli.main import main
 from hamgr.doctor.preview import DAEMON_SPEC, OLDEST_KUBERNETES
 from hamgr.kube.install import advise_namespaces
-from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, LEASE, NODE, POD, PV, PVC, SECRET, STATEFUL_SET
+from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, EVENT, LEASE, NAMESPACE, NODE, POD, PV, PVC, SECRET, STATEFUL_SET
 from hamgr.protection.workloads import PROTECTED
 from hamgr.store.requests import RequestRefused
 
@@ -79,6 +79,8 @@ def install(world, **values):
     data = {"release": base64.b64encode(base64.b64encode(gzip.compress(release.encode()))).decode()}
     record = {"metadata": {"labels": {"status": "deployed", "version": "1"}}, "data": data}
     world.kube.objects[SECRET.collection("ha")] = {"metadata": {}, "items": [record]}
+    for name in ("ha", "old"):
+        world.kube.objects[NAMESPACE.path(name)] = {"metadata": {}}
 
 
 def test_without_hamgr_the_doctor_gives_a_verdict_ends_with_the_values_and_fails(run):
@@ -192,6 +194,65 @@ def test_a_hamgr_that_is_down_in_another_namespace_is_not_called_absent_and_keep
     kept = {"profile": "etcd", "protectOnly": False, "namespaces": ["old", "default"], "powerFence": "secret/keys"}
     assert read_report(run)["values"] | kept == read_report(run)["values"]
     assert "add --hamgr-namespace ha" in run("doctor --hamgr-namespace hamgr-system")[1]
+
+
+def test_the_values_drop_a_deleted_namespace(world, run):
+    install(world, namespaces=["old", "staging"])
+    values = run("doctor --values")[1]
+    assert yaml.safe_load(values)["namespaces"] == ["old", "default"]
+    assert "no longer exist: staging" in " ".join(values.replace("#", "").split())
+
+
+def test_an_install_whose_namespace_was_deleted_is_not_called_installed(world, run):
+    install(world)
+    del world.kube.objects[NAMESPACE.path("ha")]
+    code, report, _ = run("doctor")
+    assert (code, "as release guard, or remove the rest with `kubectl hamgr purge`" in report) == (105, True)
+
+
+def report_container(state, **more):
+    return {"containerStatuses": [{"name": "hamgrd", "image": "mistyped:1", "state": state, **more}]}
+
+
+def report_crash(message):
+    last = {"terminated": {"exitCode": 1, "message": message}}
+    return report_container({"waiting": {"reason": "CrashLoopBackOff"}}, restartCount=2, lastState=last)
+
+
+NO_ROOM = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "Insufficient cpu."}
+
+
+@pytest.mark.parametrize(
+    ("status", "cause"),
+    [
+        (report_container({"waiting": {"reason": "ErrImagePull", "message": "denied"}}), "image mistyped:1 (denied)"),
+        (report_container({"waiting": {"reason": "ContainerCreating"}}), 'last warning: secret "keys" not found'),
+        ({"conditions": [NO_ROOM]}, "no node can run it. kube-scheduler says: Insufficient cpu."),
+        (report_crash("exec format error"), "The image is for another CPU"),
+        (report_crash("no setting x"), "(no setting x). See `kubectl -n ha logs guard-1 --previous`"),
+    ],
+)
+def test_the_doctor_ends_with_the_reason_why_hamgrs_pod_does_not_run(world, run, status, cause):
+    install(world)
+    pods = [
+        {"metadata": {"name": f"{name}-1", "uid": name, "labels": {"app.kubernetes.io/name": app}}, "status": status}
+        for name, app in (("guard", "hamgr"), ("neighbor", "other"))
+    ]
+    warning = {"involvedObject": {"uid": "guard"}, "message": 'secret "keys" not found'}
+    world.kube.objects[POD.collection("ha")] = {"metadata": {}, "items": pods}
+    world.kube.objects[EVENT.collection("ha")] = {"metadata": {}, "items": [warning]}
+    code, report, _ = run("doctor")
+    assert (code, cause in report.splitlines()[-1], "neighbor" in report) == (69, True, False)
+    assert cause in read_report(run)["own-pods"][0]
+    assert "`hamgr doctor` says" in run("status")[2]
+
+
+def test_the_doctor_quotes_the_refusal_of_hamgrs_pods(world, run):
+    install(world)
+    status = {"conditions": [{"type": "ReplicaFailure", "message": "exceeded quota: small"}]}
+    owner = {"metadata": {"name": "guard"}, "spec": {"replicas": 2}, "status": status}
+    world.kube.objects[DEPLOYMENT.collection("ha")] = {"metadata": {}, "items": [owner]}
+    assert "Deployment guard cannot create its pods: exceeded quota: small. Raise" in run("doctor")[1]
 
 
 def test_a_user_who_cannot_see_an_install_is_not_told_that_there_is_none(world, run):

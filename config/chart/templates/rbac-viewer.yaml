@@ -1,0 +1,9 @@
+# For users of `kubectl hamgr status`, `why`, `incident` and `events`. It shows the workloads of all namespaces.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: hamgr-viewer
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-status-{{ .Values.cluster }}], verbs: [get]}
