@@ -1,8 +1,9 @@
-"""`helm upgrade` of the last release's light profile, while a protected database and a pair serve."""
+"""`helm upgrade` of the last two releases' light profile, while a protected database and a pair serve."""
 
 import pytest
 from fixtures.real_cluster import SYSTEM
 from fixtures.released_cluster import ReleasedCluster, list_missing_fields, read_json_fields
+from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.real.tools import CHECKOUT
 
 from hamgr import __version__
@@ -11,12 +12,10 @@ from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long(reason="installs two releases and crashes nodes"), pytest.mark.timeout(1200)]
 
-RELEASE = "cfd6f970"
 
-
-@pytest.fixture
-def cluster(tmp_path):
-    with ReleasedCluster(RELEASE, tmp_path).serving() as made:
+@pytest.fixture(params=["cfd6f970", "04ad3852"])
+def cluster(request, tmp_path):
+    with ReleasedCluster(request.param, tmp_path).serving() as made:
         yield made
 
 
@@ -50,6 +49,10 @@ def test_a_protected_database_and_a_pair_serve_throughout_the_upgrade_and_fail_o
             cluster.await_rows(writer)
             numbers = [row.number for row in writer.acknowledged()]
             assert numbers == list(range(numbers[0], numbers[-1] + 1)), "a write failed during the upgrade"
+
+        narrowed = "--set=protectOnly=true,namespaces={hamgr-system}"
+        with pytest.raises(SandboxError, match="hamgr manages claim default/pair"):
+            cluster.helm("upgrade", SYSTEM, "hamgr", str(CHECKOUT / "config/chart"), *options, narrowed)
 
         primary, host = cluster.serving_node(), node_of(cluster.find_user("db"))
         cluster.sandbox.crash(primary)
