@@ -32,13 +32,11 @@ from hamgr.cli.printed_steps import render_patches
 from hamgr.cli.protect_fix import Fix
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.status import fetch_checked
-from hamgr.fencer.observe import node_seen
-from hamgr.fencer.unfence import unfence_by_order
+from hamgr.fencer.unfence import list_tainted_nodes, unfence_by_order
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
-from hamgr.kube.sick_taint import find_sick_taint
+from hamgr.kube.objects import DEPLOYMENT, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
@@ -299,13 +297,10 @@ def unprotect(ctx: click.Context, /, *, workload: str, namespace: str, yes: bool
 def untaint(ctx: click.Context, output: str) -> int:
     """Remove hamgr's taints from all nodes after an uninstall. This needs only a kubeconfig.
 
-    A running hamgr removes its taints by itself, and `helm uninstall` runs this command.
+    A running hamgr removes its taints by itself, and without protectOnly `helm uninstall` runs this command.
     """
     with open_as_user(target(ctx)) as kube:
-        seen = ((node, node_seen(node)) for node in kube.list(NODE.collection()).items)
-        tainted = [
-            name_of(node) for node, short in seen if short.ours or short.has_fence_taint or find_sick_taint(node)
-        ]
+        tainted = list_tainted_nodes(kube)
         for name in tainted:
             unfence_by_order(kube, name)
     text = f"Removed hamgr's taints from {', '.join(tainted)}." if tainted else "No node has a taint of hamgr's."
