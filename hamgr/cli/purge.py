@@ -47,10 +47,11 @@ def _require_no_use_for_policies(kube: Kube, install: Install | None) -> None:
 
 def _explain_kept_policies(kube: Kube) -> str:
     if claims := leftovers.list_marked_claims(kube):
+        namespace, _, name = claims[0].partition("/")
         return (
             f"the policies hamgr-sets-* stay, because claim {some_of(claims)} has the mark of a replicated set. They "
-            "keep a server from starting on outdated data. Delete the claims that you no longer need, or choose a "
-            "disk with `kubectl hamgr use-disk`. Then repeat this command"
+            "keep a server from starting on outdated data. Delete the claims that you no longer need. For one that "
+            f"you need, see `kubectl hamgr use-disk {name} -n {namespace} --dry-run`. Then repeat this command"
         )
     return ""
 

@@ -28,7 +28,7 @@ from hamgr.kube.pods import PodState, explain_unschedulable, judge_pod
 
 _FIX_IMAGE = (
     "Check the values image.repository and image.tag, that the image was pushed for the nodes' CPU, and "
-    "imagePullSecrets. Then repeat your `helm upgrade --install`"
+    "imagePullSecrets. Then run `helm upgrade` with the corrected values"
 )
 
 
@@ -54,7 +54,7 @@ def _explain_missing_pods(kube: Kube, namespace: str, events: Sequence[Obj]) -> 
             name, status = name_of(owner), owner.get("status") or {}
             wanted = status.get("desiredNumberScheduled", owner["spec"].get("replicas", 1))
             if owner["spec"].get("replicas") == 0:
-                yield f"{kind.name} {name} is scaled to 0. Repeat your `helm upgrade --install`, or scale it up"
+                yield f"{kind.name} {name} is scaled to 0. Scale it up, or run `helm upgrade`"
             elif status.get("currentNumberScheduled", status.get("replicas", 0)) < wanted:
                 failures = (each for each in listed_in(status, "conditions") if each.get("type") == "ReplicaFailure")
                 if refusal := next(failures, {}).get("message") or _find_last_warning(owner, events, "FailedCreate"):

@@ -24,6 +24,7 @@ VALUE = "§"  # stands for what is filled in when the message is made
 COMMAND = re.compile(r"`((?:hamgr|kubectl|helm) [^`]+)`|^ +((?:hamgr|kubectl|helm) .+)", re.MULTILINE)
 OTHER_FILES = ("config/prometheus-rules.yaml", "config/chart/templates/NOTES.txt", "hamgr/web/templates/*")
 CHOSEN_BY_THE_USER = {"FILE", "NAME", "NODE"}
+CLUSTER_WIDE = ("node", "csinode", "pv", "namespace", "validatingadmissionpolicies,validatingadmissionpolicybindings")
 MENTIONS = {"kubectl hamgr", "kubectl drain", "kubectl exec", "helm upgrade", "helm uninstall", "helm rollback"}
 
 
@@ -76,7 +77,7 @@ def find_fault(line):
             parse_arguments(hamgr, parted(words[1:])[1])
         except click.UsageError as error:
             return error.format_message()
-    elif not {"-n", "-A", "-f", "--raw", "node", "csinode", "pv", "drain", "uncordon"}.intersection(words):
+    elif not {"-n", "-A", "-f", "--raw", "drain", "uncordon", *CLUSTER_WIDE}.intersection(words):
         return "it names no namespace"
     return ""
 
