@@ -34,7 +34,9 @@ _FIX_IMAGE = (
 
 def explain_own_pods(kube: Kube, install: Install) -> list[str]:
     """Return each cause with its remedy, without what the caller may not read."""
-    events, pods, found = [], [], []
+    events: list[Obj] = []
+    pods: list[Obj] = []
+    found: list[str] = []
     with suppress(KubeError):
         events = kube.list(EVENT.collection(install.namespace), field_selector="type=Warning").items
     with suppress(KubeError):

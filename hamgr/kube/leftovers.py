@@ -105,7 +105,7 @@ def find_chart_objects(kube: Kube, orphaned: Install | None) -> Iterator[Leftove
 
 def find_set_policies(kube: Kube) -> list[Leftover]:
     """Raises KubeError."""
-    found = (Leftover(kind, obj) for kind in _POLICIES for obj in _list(kube, kind, "hamgr.io/guards=sets"))
+    found = (Leftover(kind, obj) for kind in _POLICIES for obj in _list(kube, kind))
     return [each for each in found if name_of(each.obj).startswith(POLICY_PREFIX)]
 
 

@@ -260,4 +260,4 @@ def test_help_fits_one_screen_with_the_commands_for_protected_workloads(capsys):
     shown = capsys.readouterr().out
     verbs, _, rest = shown.partition("Protect workloads:\n")[2].partition("\n\n")
     assert [line.split()[0] for line in verbs.splitlines()][:3] == ["doctor", "protect", "status"]
-    assert (len(verbs.splitlines()), len(shown.splitlines()) <= 40, "--help-all" in rest) == (15, True, True)
+    assert (len(verbs.splitlines()), len(shown.splitlines()) <= 40, "--help-all" in rest) == (16, True, True)
