@@ -15,6 +15,7 @@ RUN if git rev-parse --quiet --verify 'HEAD^{commit}'; then \
       [ -n "$VERSION" ] || echo "Cannot read the commit, as in a linked worktree: pass --build-arg VERSION=..." >&2; \
       rm -rf .git hamgr/_version.py; \
     fi
+ARG PIP_INDEX_URL
 # The versions of the lock, without its hashes: pip takes none for what it builds from this directory.
 RUN sed -nE 's/^([^ #]+==[^\\]+).*/\1/p' requirements.lock > /tmp/versions \
  && python -m venv /opt/hamgr \
