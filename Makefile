@@ -139,8 +139,8 @@ docs: setup ## regenerate docs/reference/agents.md, docs/reference/options.md, s
 	$(BIN)/python tools/api_docs.py
 	$(BIN)/python tools/pictures.py
 
-screenshots: setup-tests ## docs/images/web-*.png: hamgr web on a sandbox whose database has just failed over (root)
-	PYTHONPATH=tests $(BIN)/python tools/screenshots.py
+screenshots: setup-tests setup-real ## docs/images/web-*.png: hamgr web on a sandbox whose database has just failed over (root)
+	PYTHONPATH=tests unshare --net sh -c 'ip link set lo up && exec $(BIN)/python tools/screenshots.py'
 
 deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/hamgr_VERSION_ARCH.deb
 	@tools/deb $(BIN)/python

@@ -56,11 +56,11 @@ CASES = {
     "one-way": Case("Protected, inbound packets dropped", ETCD, versus="protected", is_one_way=True),
     "light": Case("Protected, light profile", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
-    "attacher": Case("Light, with the only attacher", Setup("light", 2, has_attacher_pod=True), versus="light"),
+    "attacher": Case("Protected, the only attacher dies too", Setup("light", 2, has_attacher_pod=True), versus="light"),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "plain": Case("Plain Deployment", PLAIN, "plain", stays_down=True),
 }
-CHARTED = ("pair", "adopted", "protected", "no-wait", "pool-reset", "pool", "taint", "plain")  # a user's choices
+CHARTED = ("pair", "protected", "attacher", "plain")  # the others are only in the table
 
 
 def plan_faults(missing: dict[str, int]) -> Iterator[tuple[str, ...]]:

@@ -6,9 +6,10 @@
 from __future__ import annotations
 
 import sys
+from itertools import takewhile
 from pathlib import Path
 
-from hamgr.executor.metadata import Metadata, Parameter
+from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.registry import Registry
 
 PAGE = Path(__file__).parents[1] / "docs/reference/agents.md"
@@ -25,6 +26,8 @@ count where the file sets none. `hamgr verify FILE` checks names and types, with
 
 An agent answers with OCF's exit codes: 0 done or running, 7 not running, 1 failed, 2 wrong parameter, 5 not installed,
 6 not configured, and for promotable ones 8 and 9.
+
+The agent `dummy` only simulates a resource, for tests; `hamgr agents dummy` describes it.
 
 A package of your own can bring agents: subclass `hamgr.agent.Agent` and name it under the entry point group
 `hamgr.agents` ([contributing.md](../develop/contributing.md#an-agent)). One whose instances have roles is at the
@@ -50,28 +53,32 @@ def render() -> str:
     registry = Registry()
     agents = [registry.get(name) for name in registry.names()]
     own = [agent.metadata for agent in agents if type(agent).__module__.startswith(OWN_PACKAGE)]
+    own = [metadata for metadata in own if metadata.name != "dummy"]
     _, _, end = PAGE.read_text().partition(_BY_HAND)
-    pod = registry.get("pod").metadata
-    return "\n".join([_HEAD, *(_agent(metadata, pod) for metadata in own), _BY_HAND]) + end
+    bases = [registry.get(name).metadata for name in ("pod", "mariadb")]
+    return "\n".join([_HEAD, *(_agent(metadata, bases) for metadata in own), _BY_HAND]) + end
 
 
-def _agent(metadata: Metadata, pod: Metadata) -> str:
-    """Render one agent. Parameters that it shares with the agent `pod` are only named."""
-    shared = [each for each in metadata.parameters if each in pod.parameters and metadata.name != pod.name]
+def _agent(metadata: Metadata, bases: list[Metadata]) -> str:
+    """Render one agent. Parameters that it shares with an earlier one of `bases` are only named."""
     lines = [f"## {metadata.name}", "", f"{metadata.shortdesc}.", "", metadata.longdesc, ""]
     for group in metadata.exactly_one_of:
         lines += [f"Exactly one of {', '.join(f'`{name}`' for name in group)} is needed.", ""]
-    if shared:
-        names = ", ".join(f"`{each.name}`" for each in shared)
-        lines += [f"It takes {names} as [{pod.name}](#{pod.name}) does, and also:", ""]
-    lines += ["| parameter | type | default | meaning |", "| --- | --- | --- | --- |"]
-    lines += [_parameter(parameter) for parameter in metadata.parameters if parameter not in shared]
-    lines += ["", "| operation | timeout | interval |", "| --- | --- | --- |"]
-    for action in metadata.actions:
-        interval = f"{action.interval_s:g} s" if action.interval_s else ""
-        role = f" ({action.role})" if action.role else ""
-        lines.append(f"| {action.name}{role} | {action.timeout_s:g} s | {interval} |")
+    own = list(metadata.parameters)
+    for base in takewhile(lambda each: each.name != metadata.name, bases):
+        if shared := [each for each in own if each in base.parameters]:
+            own = [each for each in own if each not in shared]
+            names = ", ".join(f"`{each.name}`" for each in shared)
+            lines += [f"As in [{base.name}](#{base.name}): {names}.", ""]
+    lines += ["| parameter | type | default | meaning |", "| --- | --- | --- | --- |", *map(_parameter, own)]
+    lines += ["", f"Timeouts: {', '.join(map(_action, metadata.actions))}."]
     return "\n".join(lines) + "\n"
+
+
+def _action(action: Action) -> str:
+    role = f" of {action.role}" if action.role else ""
+    interval = f" (every {action.interval_s:g} s)" if action.interval_s else ""
+    return f"{action.name}{role} {action.timeout_s:g} s{interval}"
 
 
 def _parameter(parameter: Parameter) -> str:

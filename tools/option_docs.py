@@ -26,20 +26,18 @@ _HEAD = """\
 <!-- Rendered from hamgr/cib/options.py and hamgr/daemon/settings.py by `make docs`; do not edit. -->
 # Options
 
-*For all modes. `protect` needs none of these.*
+`protect` needs none of these.
 
 Names and values are Pacemaker's; where Pacemaker has had several names, each is read, today's before the others. A
 duration is a number and a unit (`500ms`, `10s`, `2min`, `1h`) or ISO 8601; a bare number is seconds. A score is a whole
-number, `INFINITY` or `-INFINITY`. "read by" names the part of hamgr that goes by it.
+number, `INFINITY` or `-INFINITY`.
 """
 
 _UNUSED = """\
 ## Without effect
-A cluster file may have these. They change nothing in a running cluster: `hamgr verify` and `hamgr apply` name them,
-`hamgr import` names them and leaves them out.
+A cluster file may have these. They change nothing in a running cluster: `hamgr verify` and `hamgr apply` say why,
+and `hamgr import` leaves them out.
 
-| option | of | why |
-| --- | --- | --- |
 """
 
 _SETTINGS = """\
@@ -80,7 +78,7 @@ def render() -> str:
 
 def _section(title: str, where: str, table: Mapping[str, Option]) -> str:
     lines = [f"## {title}", *([where, ""] if where else [])]
-    lines += ["| option | value | default | read by | meaning |", "| --- | --- | --- | --- | --- |"]
+    lines += ["| option | value | default | meaning |", "| --- | --- | --- | --- |"]
     lines += [_row(option) for option in table.values() if not option.why_not]
     return "\n".join(lines) + "\n"
 
@@ -89,15 +87,13 @@ def _row(option: Option) -> str:
     also = f"<br>also {_names(option.aliases)}" if option.aliases else ""
     kind = ", ".join(f"`{choice}`" for choice in option.choices if choice) or option.kind
     default = f"`{option.default}`" if option.default else ""
-    return f"| `{option.name}`{also} | {kind} | {default} | {option.used} | {option.doc} |"
+    return f"| `{option.name}`{also} | {kind} | {default} | {option.doc} |"
 
 
 def _unused() -> Iterator[str]:
     for title, _, table in _SECTIONS:
-        kind = title[0].lower() + title[1:]
-        for option in table.values():
-            if option.why_not:
-                yield f"| {_names((option.name, *option.aliases))} | {kind} | {option.why_not} |"
+        if names := [name for each in table.values() if each.why_not for name in (each.name, *each.aliases)]:
+            yield f"- {title}: {_names(tuple(names))}."
 
 
 def _settings(section: type[DaemonSection], prefix: str = "") -> Iterator[str]:

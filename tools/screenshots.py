@@ -1,13 +1,11 @@
 """Pictures of `hamgr web` for the documentation: `make screenshots`.
 
-A sandbox of its own is brought up and the node of its application crashed, or a cluster is taken that is there and has
-an incident to tell of (`HAMGR_CONFIG`). Needs root, etcd and Chromium, as the end-to-end tests do.
+It installs the chart on a real sandbox, protects a MariaDB and crashes its node. Needs root and Chromium.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
 import subprocess
 import sys
 import tempfile
@@ -16,8 +14,11 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from fixtures.browser import browser
-from fixtures.live_cluster import LiveCluster
 from fixtures.ports import free_port
+from fixtures.protected_cluster import ProtectedCluster
+from hamgr_sandbox.examples import EXAMPLES
+
+from hamgr.kube.pods import node_of
 
 DOCS = Path(__file__).parents[1] / "docs/images"
 
@@ -35,28 +36,34 @@ async def take(address: str) -> None:
         await page.picture(DOCS / "web-incident.png")
 
 
+def protect_database(cluster: ProtectedCluster) -> None:
+    """Start the manual's MariaDB, and protect it."""
+    cluster.await_hamgr()
+    cluster.kubectl("apply", f"--filename={EXAMPLES / 'mariadb-deployment.yaml'}")
+    cluster.find_user("mariadb-data")
+    cluster.run_plugin("protect", "deployment/mariadb", "--yes")
+    cluster.await_whole(1)
+
+
 @contextmanager
-def crashed_cluster() -> Iterator[str]:
-    """The settings file of a cluster whose application has just failed over."""
-    if named := os.environ.get("HAMGR_CONFIG"):
-        yield named
-        return
+def crashed_cluster() -> Iterator[Path]:
+    """Yield the kubeconfig of a cluster whose database has failed over, and whose crashed node is back."""
     with tempfile.TemporaryDirectory(prefix="hs-") as directory:
-        live = LiveCluster(Path(directory))
-        try:
-            live.up()
-            host = live.host()
-            live.sandbox.crash(host)
-            live.wait(lambda: live.moved_from(host) and live.status().transition is None)
-            yield str(live.sandbox.layout.user_settings)
-        finally:
-            live.down()
+        cluster = ProtectedCluster(Path(directory), "light", nodes=2, attach_latency_s=5, detach_latency_s=5)
+        with cluster.installed("--set=protectOnly=true"):
+            protect_database(cluster)
+            host = node_of(cluster.find_user("mariadb-data"))
+            with cluster.writing_rows("mariadb"):
+                cluster.sandbox.crash(host)
+            cluster.sandbox.start(host)
+            cluster.await_whole(1)
+            yield cluster.sandbox.kubeconfig
 
 
 def main() -> None:
     """Take them."""
-    with crashed_cluster() as settings:
-        command = [sys.executable, "-m", "hamgr.cli.main", "--config", settings, "web"]
+    with crashed_cluster() as kubeconfig:
+        command = [str(Path(sys.executable).with_name("kubectl-hamgr")), "web", f"--kubeconfig={kubeconfig}"]
         with subprocess.Popen(
             [*command, "--listen", f"127.0.0.1:{free_port()}"], stdout=subprocess.PIPE, text=True
         ) as process:

@@ -49,5 +49,5 @@ def carry_out_through(
 
 
 def order_document(request: Request[A], answer: A) -> dict[str, object]:
-    """An order and its answer as the table of requests in docs/develop/store.md has them."""
+    """An order and its answer as hamgr/api/requests.py defines them."""
     return {"kind": request.kind, "body": to_value(request), "answer": to_value(answer)}

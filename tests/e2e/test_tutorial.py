@@ -11,10 +11,7 @@ from fixtures.manual import ROOT, SHOULD_WRITE, list_commands, write_output
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 PAGE = ROOT / "docs/develop/tutorial.md"
-TASK_PAGES = [
-    ROOT / f"docs/{name}.md"
-    for name in ("protect", "modes/adopt", "modes/operations", "reference/monitoring", "reference/nodes", "modes/pods")
-]
+TASK_PAGES = [ROOT / f"docs/{name}.md" for name in ("modes/adopt", "modes/operations", "reference/nodes", "modes/pods")]
 SEPARATOR = "end-of-block\n"
 SET_PASSWORD = "export MYSQL_PWD=change-me\n"
 FILL = "CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY) SELECT seq AS id FROM shop.seq_1_to_100"
@@ -49,17 +46,9 @@ def run_commands(commands, tmp_path):
 
 def test_the_tutorial(tmp_path):
     output = run_commands(list_commands(PAGE), tmp_path)
-    assert "deployment/mariadb stays down if its node dies" in output["hamgr doctor\n"]
     assert re.search(r"default/deployment/mariadb +1/1 +n\d +yes", output["hamgr status\n"])
     assert "fell silent" in output["hamgr incident\n"]
     assert "No acknowledged write can have been lost" in output["hamgr incident\n"]
-    if SHOULD_WRITE:
-        write_output(PAGE, output)
-        write_output(ROOT / "docs/daily.md", output)
-        summary, readme = output["hamgr incident\n"].partition("\n\n")[0], ROOT / "README.md"
-        readme.write_text(
-            re.sub(r"(?s)```text\n.*?```", lambda _: f"```text\n{summary}\n```", readme.read_text(), count=1)
-        )
 
 
 def test_the_task_pages(tmp_path):

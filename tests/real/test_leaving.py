@@ -92,9 +92,7 @@ def stage(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def reader(stage):
-    reader = Reader(stage)
-    reader.placeholders["kubectl hamgr unprotect deployment/mariadb -n shop"] = ""
-    return reader
+    return Reader(stage)
 
 
 def test_the_status_says_what_a_drain_without_a_new_node_waits_for(stage):

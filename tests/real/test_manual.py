@@ -1,32 +1,48 @@
-"""The README's install works as written, on two nodes with one CSI attacher and a database outside `default`.
+"""The README and the guide work as written, on two nodes with one CSI attacher and a database outside `default`.
 
-The tests are the steps of one story on one cluster. `make tutorial` writes their output into the manual.
-tests/integration/test_image_builds.py covers the step that builds the image.
+The tests are the steps of one story on one cluster. It first follows only the README, from the install to the
+uninstall. Then it installs hamgr again for the guide's other commands. `make tutorial` writes their output into the
+manual. tests/integration/test_image_builds.py covers the step that builds the image.
 """
 
 import json
 import re
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
 import pytest
 import yaml
-from fixtures.manual import ROOT
+from fixtures.manual import GUIDE, ROOT, find_prose_command, list_commands, list_prose_commands
 from fixtures.manual_reader import Reader
 from fixtures.protected_cluster import ProtectedCluster
+from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr import __version__
-from hamgr.kube.objects import POD, uid_of
+from hamgr.kube.objects import POD, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = [pytest.mark.long(reason="installs, crashes, upgrades and uninstalls a cluster"), pytest.mark.timeout(900)]
 
-README, INSTALL, UPGRADE = ROOT / "README.md", ROOT / "docs/install.md", ROOT / "docs/reference/upgrade.md"
-DATABASE = "shop/deployment/mariadb"
+README, UPGRADE = ROOT / "README.md", ROOT / "docs/reference/upgrade.md"
+INSTALL, PROTECT, DAILY, TROUBLE, TKE = (
+    ROOT / f"docs/{name}.md" for name in ("install", "protect", "daily", "troubleshooting", "tke")
+)
+DATABASE, APPLICATION = "shop/deployment/mariadb", "shop/deployment/web"
+IDLE = "trap exit TERM; sleep infinity & wait"
+# These need a cloud. test_power_fence.py tests the power fence against imitations of the clouds.
+NOT_RUN = {"kubectl hamgr fence test power-fence", "kubectl hamgr fence NODE --level node"}
+# Kubernetes replaces these in a drain or a failover. They may come and go, but must not have a mark of hamgr's.
+TRANSIENT = {"Pod", "VolumeAttachment"}
 
 
 class ShopCluster(ProtectedCluster):
+    @property
+    def mistyped_image(self):
+        return f"{self.sandbox.record.plan.host}:{REGISTRY_PORT}/hamrg"
+
     def pods(self, selector="app=mariadb", namespace="shop"):
         return self.sandbox.request("get", POD.collection(namespace), labelSelector=selector)["items"]
 
@@ -40,29 +56,53 @@ class ShopCluster(ProtectedCluster):
     def list_attacher_nodes(self):
         return [node_of(pod) for pod in self.pods("app=attacher", "kube-system") if is_ready(pod)]
 
-    def start_database_beside_attacher(self):
+    def start_shop_beside_attacher(self):
         self.until(self.list_attacher_nodes)
         (other,) = set(self.sandbox.node_names) - set(self.list_attacher_nodes())
         self.kubectl("cordon", other)
         self.kubectl("create", "namespace", "shop")
         self.kubectl("apply", "--namespace=shop", f"--filename={EXAMPLES / 'mariadb-deployment.yaml'}")
+        self.kubectl("create", "deployment", "web", "--namespace=shop", "--image=busybox:1", "--", "sh", "-c", IDLE)
         self.find_database()
+        self.until(self.list_application_nodes)
         self.kubectl("uncordon", other)
 
-    def read_objects(self):
-        """Return the cluster's objects without their status, which Kubernetes keeps changing."""
-        kinds = "namespaces,nodes,deployments,pods,services,pvc,pv,volumeattachments,configmaps,secrets,clusterroles"
-        items = json.loads(self.kubectl("get", kinds, "--all-namespaces", "--output=json"))["items"]
-        return [each | {"status": None, "metadata": each["metadata"] | {"resourceVersion": None}} for each in items]
+    def list_application_nodes(self):
+        pods = [pod for pod in self.pods("app=web") if "deletionTimestamp" not in pod["metadata"]]
+        return [node_of(pod) for pod in pods if is_ready(pod)]
+
+    def list_objects(self):
+        """Return the objects of every kind that the API server can list, except Events."""
+        kinds = set(self.kubectl("api-resources", "--verbs=list", "--output=name").split())
+        kinds -= {"events", "events.events.k8s.io", "componentstatuses"}
+        options = ("--all-namespaces", "--output=json", "--show-managed-fields=false")
+        return json.loads(self.kubectl("get", ",".join(kinds), *options))["items"]
+
+    def read_marks(self):
+        """Return each object's labels, annotations, finalizers and taints, and the words in it that name hamgr."""
+        marks = {}
+        for each in self.list_objects():
+            meta = each["metadata"]
+            meta.setdefault("annotations", {}).pop("endpoints.kubernetes.io/last-change-trigger-time", None)
+            found = {name: meta.get(name) for name in ("labels", "annotations", "finalizers")}
+            if each["kind"] == "Node":
+                found["taints"] = each["spec"].get("taints")
+                each["status"].pop("images", None)  # the kubelet's cache
+            text = json.dumps(each).replace(str(self.sandbox.layout.root), "").replace("sandbox.hamgr.io", "")
+            found["mentions"] = sorted(set(re.findall(r"hamgr[\w./-]*", text)))
+            if each["kind"] not in TRANSIENT or found["mentions"]:
+                marks[each["kind"], meta.get("namespace"), meta["name"]] = found
+        return marks
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    made = ShopCluster(tmp_path_factory.mktemp("manual") / "sandbox", "light", nodes=2, system_pods=True)
+    slow = {"attach_latency_s": 5, "detach_latency_s": 5}
+    made = ShopCluster(tmp_path_factory.mktemp("manual") / "sandbox", "light", nodes=2, system_pods=True, **slow)
     try:
         made.sandbox.up()
         made.kubectl("delete", "namespace", "hamgr-system", "--wait=false")  # the sandbox creates it
-        made.start_database_beside_attacher()
+        made.start_shop_beside_attacher()
         made.until(lambda: "hamgr-system" not in made.kubectl("get", "namespaces"))
         yield made
     finally:
@@ -83,6 +123,9 @@ def reader(cluster, messages):
             self.send_response(204)
             self.end_headers()
 
+        def log_message(self, *_):
+            pass
+
     host, made = cluster.sandbox.record.plan.host, Reader(cluster)
     with ThreadingHTTPServer((host, 0), Webhook) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -92,58 +135,160 @@ def reader(cluster, messages):
     print(*(message["text"] for message in messages), sep="\n")
 
 
-def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, reader):
-    before = cluster.read_objects()
-    reader.run(README, "doctor --values")
-    assert DATABASE in reader.run(README, "hamgr doctor\n", exit_code=105, shown_in=INSTALL)
-    assert cluster.read_objects() == before
+@pytest.fixture(scope="module")
+def marks_before(cluster):
+    return cluster.read_marks()
+
+
+def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, reader, marks_before):
+    assert DATABASE in reader.run(README, "hamgr doctor\n", exit_code=105)
+    reader.run(README, "doctor --values", changes={"REGISTRY/hamgr": cluster.mistyped_image})
+    assert cluster.read_marks() == marks_before
     expected = {"profile": "light", "namespaces": ["shop"], "replaceAttacher": True, "resetConnections": True}
     values = yaml.safe_load(reader.values.read_text())
     assert {name: values[name] for name in expected} == expected
     assert values["attacherLease"] in cluster.kubectl("get", "leases", "--namespace=kube-system").split()
 
 
-def test_the_printed_values_suffice_to_protect_the_database_and_send_a_message(cluster, reader, messages):
-    before = uid_of(cluster.find_database())
-    reader.run(README, "helm install", shown_in=INSTALL)
-    assert f"{DATABASE} is protected" in reader.run(README, "hamgr protect", shown_in=INSTALL)
-    assert re.search(rf"{DATABASE} +1/1 +n\d +yes", reader.run(README, "alert test", shown_in=INSTALL))
+def test_the_doctor_names_a_mistyped_image_and_the_same_command_installs_the_corrected_one(cluster, reader):
+    reader.run(README, "upgrade --install", exit_code=1, changes={"--timeout 2m": "--timeout 20s"})
+    diagnosis = reader.run_prose(README, "hamgr doctor", exit_code=69)
+    assert f"cannot pull the image {cluster.mistyped_image}:first" in diagnosis
+    reader.values.write_text(reader.values.read_text().replace(cluster.mistyped_image, "hamgr"))
+    assert "STATUS: deployed" in reader.run(README, "upgrade --install")
+    assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:first"}
+
+
+def test_the_printed_values_suffice_to_protect_both_workloads_and_send_a_message(cluster, reader, messages):
+    before = {uid_of(pod) for pod in cluster.pods("app")}
+    assert f"{DATABASE} is protected" in reader.run(README, "protect deployment/mariadb")
+    assert f"{APPLICATION} is protected" in reader.run(README, "protect deployment/web")
+    shown = reader.run(README, "alert test")
+    assert all(re.search(rf"{name} +1/1 +n\d +yes", shown) for name in (DATABASE, APPLICATION))
     assert any("test" in message["text"].lower() for message in messages)
-    assert uid_of(cluster.find_database()) == before
+    assert {uid_of(pod) for pod in cluster.pods("app")} == before
 
 
-def test_a_crash_of_the_database_and_the_only_attacher_loses_no_row_and_is_reported(cluster, messages):
-    cluster.await_whole(1)
+def test_a_drain_moves_the_database_and_loses_no_row(cluster, reader):
+    node = reader.placeholders["NODE"] = node_of(cluster.find_database())
+    with cluster.writing_rows("mariadb"):
+        assert f"node/{node} drained" in reader.run(README, "kubectl drain")
+    assert node_of(cluster.find_database()) != node
+    reader.run_prose(README, "uncordon NODE")
+    cluster.await_whole(2)
+
+
+def test_a_crash_of_both_workloads_and_the_only_attacher_loses_no_row_and_is_reported(cluster, reader, messages):
     node, earlier = node_of(cluster.find_database()), len(messages)
-    assert cluster.list_attacher_nodes() == [node]
+    assert cluster.list_attacher_nodes() == cluster.list_application_nodes() == [node]
     with cluster.writing_rows("mariadb"):
         cluster.sandbox.crash(node)
-    assert node_of(cluster.find_database()) != node
-    cluster.sandbox.start(node)
+    survivor = node_of(cluster.find_database())
+    assert survivor != node
+    cluster.until(lambda: cluster.list_application_nodes() == [survivor])
 
     def has_heard_of_outage_and_recovery():
         tasks = {each["facts"].get("task") for each in messages[earlier:] if each["resource"] == DATABASE}
         return tasks >= {"monitor", "start"}
 
     cluster.until(has_heard_of_outage_and_recovery)
+    report = reader.run(README, "hamgr incident")
+    assert re.search(rf"Incident \d+: .*{node}", report)
+    assert all(re.search(rf"{name}: [\d.]+ s", report) for name in (DATABASE, APPLICATION))
+    assert "No acknowledged write can have been lost" in report
+    cluster.sandbox.start(node)
+    cluster.await_whole(2)
+
+
+def test_the_uninstall_keeps_the_workloads_running_and_leaves_nothing(cluster, reader, marks_before):
+    before = {uid_of(pod) for pod in cluster.pods("app")}
+    reader.run(README, "helm uninstall")
+    assert {uid_of(pod) for pod in cluster.pods("app")} == before
+    assert cluster.read_marks() == marks_before
+    assert "Found nothing to remove" in reader.run_prose(TROUBLE, "purge")
+
+
+def test_the_guide_installs_it_again_and_protects_the_database(cluster, reader):
+    reader.run(INSTALL, "upgrade --install")
+    assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb")
+    assert "delivered" in reader.run(INSTALL, "alert test")
+    with cluster.writing_rows("mariadb"):
+        reader.run(PROTECT, "--fix")
+    assert "livenessProbe" in cluster.find_database()["spec"]["containers"][0]
+    cluster.await_whole(1)
+
+
+def test_the_daily_checks_say_that_the_database_can_fail_over(cluster, reader):
+    assert re.search(rf"{DATABASE} +1/1 +n\d +yes", reader.run(DAILY, "hamgr status"))
+    assert "Can fail over: yes" in reader.run_prose(DAILY, "why deployment/mariadb -n shop")
+    assert "CLUSTER OK" in reader.run_prose(DAILY, "status -s")
+    assert APPLICATION in reader.run_prose(DAILY, "hamgr doctor")
+    assert "leading" in reader.run_prose(TROUBLE, "--tail=200")
+    with reader.start(find_prose_command(DAILY, "hamgr web")) as terminal:
+        address = re.search(r"http://\S+", terminal.read(until=r"http://\S+\n"))[0]
+        with build_opener(ProxyHandler({}), HTTPCookieProcessor()).open(address, timeout=30) as page:
+            assert "deployment/mariadb" in page.read().decode()
+    reader.run_prose(DAILY, "maintenance on")
+    cluster.until(lambda: cluster.status().maintenance)
+    reader.run_prose(DAILY, "maintenance off")
+    cluster.await_whole(1)
+
+
+def test_a_viewer_may_read_the_status_and_no_secret(cluster, reader):
+    reader.run(DAILY, "create rolebinding")
+    reader.run(TKE, "create secret")
+    alice = ("--as=alice", "--namespace=hamgr-system", "--output=name")
+    assert cluster.kubectl("get", "configmap/hamgr-status-main", *alice)
+    with pytest.raises(SandboxError, match="Forbidden"):
+        cluster.kubectl("get", "secret/cloud-keys", *alice)
+
+
+def test_a_drill_is_measured_and_reported(cluster, reader):
+    with cluster.writing_rows("mariadb"):
+        assert "recovered" in reader.run(DAILY, "hamgr drill")
+    assert "drill" in reader.run_prose(DAILY, "--since 1d")
+    cluster.await_whole(1)
+
+
+def test_the_remedies_move_the_database_off_a_node_and_restart_the_application(cluster, reader):
+    pod = cluster.find_database()
+    reader.placeholders["POD"] = name_of(pod)
+    with cluster.writing_rows("mariadb"):
+        reader.run_prose(TROUBLE, "fence POD -n shop")
+    assert uid_of(cluster.find_database()) != uid_of(pod)
+    cluster.await_whole(1)
+    node = reader.placeholders["NODE"] = node_of(cluster.find_database())
+    with cluster.writing_rows("mariadb"):
+        cluster.sandbox.crash(node)
+        reader.run_prose(TROUBLE, "fence NODE")
+    assert node_of(cluster.find_database()) != node
+    assert node in reader.run_prose(TROUBLE, "fence history NODE")
+    cluster.sandbox.start(node)
+    assert "restarted" in reader.run_prose(TROUBLE, "restart deployment/web -n shop")
+    reader.run_prose(DAILY, "> incident.html")
+    assert "deployment/mariadb" in (reader.home / "incident.html").read_text()
+    reader.run_prose(DAILY, "hamgr report")
+    assert list(reader.home.glob("hamgr-report-*.tar.gz"))
     cluster.await_whole(1)
 
 
 def test_an_upgrade_replaces_the_daemons_and_keeps_the_database_running(cluster, reader):
     before = uid_of(cluster.find_database())
-    assert "CLUSTER OK" in reader.run(UPGRADE, "status -s")
+    assert "CLUSTER OK" in reader.run_prose(INSTALL, "status -s")
     reader.run(UPGRADE, "helm get values")
     reader.values.write_text(reader.values.read_text().replace("tag: first", "tag: second"))
-    reader.run(UPGRADE, "helm upgrade")
+    reader.run(INSTALL, "upgrade --install")
     cluster.await_whole(1)
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:second"}
-    assert reader.run(UPGRADE, "hamgr version").count(__version__) == 3
+    assert reader.run_prose(INSTALL, "hamgr version").count(__version__) == 3
     assert uid_of(cluster.find_database()) == before
 
 
-def test_the_uninstall_keeps_the_database_running(cluster, reader):
-    before = uid_of(cluster.find_database())
-    reader.run(README, "helm uninstall")
-    assert uid_of(cluster.find_database()) == before
-    assert not cluster.list_tainted()
-    assert "hamgr" not in cluster.kubectl("get", "namespaces,clusterroles,deployments", "-A", "--show-labels")
+def test_unprotect_removes_the_label(cluster, reader):
+    reader.run_prose(PROTECT, "unprotect deployment/mariadb -n shop")
+    assert "hamgr.io" not in cluster.kubectl("get", "deployments", "--namespace=shop", "--show-labels")
+
+
+def test_the_story_has_run_every_command_of_the_readme_and_the_guide(reader):
+    commands = {each.strip() for page in GUIDE for each in (*list_commands(page), *list_prose_commands(page))}
+    assert commands - reader.executed == NOT_RUN

@@ -27,7 +27,7 @@ def reader(cluster):
     made = Reader(cluster)
     gitops_values = re.search(r"(?s)```yaml\n(settings:.*?)```", GITOPS.read_text())[1]
     made.values.write_text(f"profile: etcd\n{(ROOT / 'sandbox/chart-values.yaml').read_text()}{gitops_values}")
-    made.run(ETCD, "helm install")
+    made.run(ETCD, "helm upgrade --install")
     cluster.await_hamgr()
     return made
 

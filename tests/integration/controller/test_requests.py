@@ -1,4 +1,4 @@
-"""Each kind of request of docs/develop/store.md: what it does, and how it is refused."""
+"""Each kind of request of hamgr/api/requests.py: what it does, and how it is refused."""
 
 from __future__ import annotations
 

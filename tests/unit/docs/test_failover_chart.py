@@ -30,8 +30,8 @@ def test_new_runs_replace_only_the_bars_of_their_cases(report, tmp_path):
     assert not any("times" in line for line in report.list_report_lines(bars, runs))
 
 
-def test_the_chart_shows_both_pools_and_leaves_variants_to_the_table(report):
-    outages = {"pool": (60.0, False), "pool-reset": (23.0, True), "leaders": (16.0, True)}
+def test_the_chart_leaves_variants_to_the_table(report):
+    outages = {"plain": (60.0, False), "protected": (23.0, True), "leaders": (16.0, True)}
     runs = [report.Run(case, outage_s, None, back, True, 50, 1.0, []) for case, (outage_s, back) in outages.items()]
     chart = report.draw_chart(report.merge_bars({}, runs))
     assert all(run.passed for run in runs)

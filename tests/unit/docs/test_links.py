@@ -25,3 +25,9 @@ def test_finding_codes_are_explained():
     source = "".join(file.read_text() for file in (ROOT / "hamgr").rglob("*.py"))
     manual = (ROOT / "docs/reference/warnings.md").read_text() + (ROOT / "docs/reference/doctor.md").read_text()
     assert {code for code in re.findall(r'Finding\(\s*"([a-z-]+)"', source) if f"`{code}`" not in manual} == set()
+
+
+def test_the_readme_or_a_folders_index_lists_each_page():
+    indexes = (ROOT / "README.md", *ROOT.glob("docs/*/README.md"))
+    links = [(page, path) for page in indexes for path in re.findall(r"\]\(([\w./-]+)", page.read_text())]
+    assert set(ROOT.glob("docs/**/*.md")) - {(page.parent / path).resolve() for page, path in links} == set()

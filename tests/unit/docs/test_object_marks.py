@@ -1,4 +1,4 @@
-"""docs/modes/pods.md names every label, annotation and finalizer of hamgr's on objects in Kubernetes, and no other."""
+"""docs/reference/labels.md names every label, annotation and finalizer that hamgr sets, and no other."""
 
 from __future__ import annotations
 
@@ -15,6 +15,6 @@ def in_source() -> set[str]:
 
 
 def test_each_mark_is_in_the_table() -> None:
-    section = (ROOT / "docs/modes/pods.md").read_text().partition("## Labels and annotations\n")[2]
+    section = (ROOT / "docs/reference/labels.md").read_text().partition("# Labels and annotations\n\n")[2]
     rows = [line.split(" | ")[0] for line in section.partition("\n\n")[0].splitlines()]
     assert {mark for row in rows for mark in MARK.findall(row)} == in_source()

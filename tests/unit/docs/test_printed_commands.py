@@ -66,15 +66,23 @@ def parse_arguments(command, words):
         raise click.UsageError(f"missing {missing}, surplus {rest}")
 
 
+def split_line(line):
+    return shlex.split(line.partition(" &&")[0].partition(" > ")[0].replace("kubectl hamgr ", "hamgr "))
+
+
+def parse_line(line):
+    parse_arguments(hamgr, parted(split_line(line)[1:])[1])
+
+
 def find_fault(line):
-    words = shlex.split(line.partition(" && ")[0].partition(" > ")[0].replace("kubectl hamgr ", "hamgr "))
+    words = split_line(line)
     if unknown := {word for word in words if re.fullmatch("[A-Z]{3,}", word)} - CHOSEN_BY_THE_USER:
         return f"placeholder {min(unknown)}"
     if "hamgr-system" in words or words[:3] == ["helm", "upgrade", "hamgr"]:
         return "it assumes the namespace or the release"
     if words[0] == "hamgr":
         try:
-            parse_arguments(hamgr, parted(words[1:])[1])
+            parse_line(line)
         except click.UsageError as error:
             return error.format_message()
     elif not {"-n", "-A", "-f", "--raw", "drain", "uncordon", *CLUSTER_WIDE}.intersection(words):
