@@ -29,7 +29,8 @@ class Absence(CommandError):
 
     def __init__(self, message: str, code: int, *, is_installed: bool | None, causes: Sequence[str] = ()) -> None:
         super().__init__(".\n".join((message, *causes)), code)
-        self.is_installed, self.causes = is_installed, causes
+        self.is_installed = is_installed
+        self.causes = causes
 
 
 def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> Store:
