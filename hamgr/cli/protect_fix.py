@@ -117,7 +117,7 @@ class Fix:
         spec = self.obj["spec"]
         update = spec.get("updateStrategy") or {}
         if spec.get("paused"):
-            return "it is paused, and would restart only at `kubectl rollout resume`"
+            return "it is paused, and would restart only when its rollout is resumed"
         if update.get("type") == "OnDelete" or (update.get("rollingUpdate") or {}).get("partition"):
             return "its updateStrategy would keep pods on the old template"
         if self._sets_strategy and self._replicas > 1:
