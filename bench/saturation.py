@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from cloud_cluster import CloudCluster, wait_for
-from cloud_plan import MODES, Setup
+from cloud_plan import CASES, MODES, Setup
 from cloud_storage import Client, say
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
@@ -50,7 +50,7 @@ def saturate_cpus(seconds: float, per_cpu: int) -> None:
 def run_under_load(cluster: CloudCluster, seconds: float, per_cpu: int) -> bool:
     """Print what happened, and return whether the databases were undisturbed."""
     cluster.run_only(set(MODES))
-    clients = [Client(cluster, mode) for mode in MODES]
+    clients = [Client(cluster, CASES[mode]) for mode in MODES]
     wait_for(cluster.quiet, "a quiet cluster")
     servers, last_event = list_servers(cluster), cluster.events()[-1]
     with ExitStack() as stack:
