@@ -73,8 +73,8 @@ def last_release(tmp_path_factory):
 def test_the_doctor_says_why_the_pods_do_not_run_and_the_uninstall_needs_none(stage):
     stage.kubectl("create", "namespace", "trial")
     stage.kubectl("label", "namespace", "trial", "pod-security.kubernetes.io/enforce=baseline")
-    stage.deploy("--set=image.repository=mistyped,resetConnections=true", namespace="trial")
-    stage.await_doctor("cannot pull the image mistyped:")
+    stage.deploy("--set=image.repository=localhost/mistyped,resetConnections=true", namespace="trial")
+    stage.await_doctor("cannot pull the image localhost/mistyped:")
     report = stage.await_doctor("DaemonSet hamgr-resetter cannot create its pods")
     stage.kubectl(*re.search("`kubectl (label namespace .*)`", report)[1].split())
     stage.deploy("--set=resources.requests.cpu=900", namespace="trial")
@@ -82,7 +82,7 @@ def test_the_doctor_says_why_the_pods_do_not_run_and_the_uninstall_needs_none(st
     stage.deploy("--set=image.repository=busybox:latest", namespace="trial")
     stage.await_doctor("keeps crashing")
     stage.kubectl("create", "quota", "none", "--namespace=trial", "--hard=pods=0")
-    stage.deploy("--set=image.repository=mistyped", namespace="trial")
+    stage.deploy("--set=image.repository=localhost/mistyped", namespace="trial")
     stage.await_doctor("Raise that quota")
 
     with pytest.raises(SandboxError, match="helm uninstall hamgr -n trial"):
@@ -96,7 +96,7 @@ def test_the_doctor_says_why_the_pods_do_not_run_and_the_uninstall_needs_none(st
 
 
 def test_the_doctor_ends_an_uninstall_of_the_last_release_that_hangs_in_its_hook(stage, last_release):
-    stage.deploy("--set=image.repository=mistyped", source=last_release, namespace="old")
+    stage.deploy("--set=image.repository=localhost/mistyped", source=last_release, namespace="old")
     with pytest.raises(SandboxError):
         stage.helm("uninstall", "hamgr", "--namespace=old", "--timeout=2s")
     (line,) = re.findall("That blocks `helm uninstall`(.*)", stage.await_doctor("That blocks"))
@@ -110,11 +110,11 @@ def test_the_doctor_ends_an_uninstall_of_the_last_release_that_hangs_in_its_hook
 def test_the_policies_of_an_earlier_release_block_no_other_and_can_be_taken_over(stage):
     assert stage.count_policies() == 8
     names = {"release": "guard", "namespace": "ha"}
-    notes = stage.deploy("--set=protectOnly=false,image.repository=mistyped", **names)
+    notes = stage.deploy("--set=protectOnly=false,image.repository=localhost/mistyped", **names)
     assert "hamgr-sets-pods" not in stage.helm("get", "manifest", "guard", "--namespace=ha")
     for command in re.findall("(?m)^  kubectl ((?:label|annotate) .*)", notes):
         stage.kubectl(*shlex.split(command))
-    assert "earlier install" not in stage.deploy("--set=protectOnly=false,image.repository=mistyped", **names)
+    assert "earlier install" not in stage.deploy("--set=protectOnly=false,image.repository=localhost/mistyped", **names)
     assert "hamgr-sets-pods" in stage.helm("get", "manifest", "guard", "--namespace=ha")
     with pytest.raises(SandboxError, match="installed without protectOnly"):
         stage.run_plugin("purge", "--policies", "--yes")
@@ -139,7 +139,7 @@ def test_an_upgrade_from_the_last_release_keeps_the_policies_until_no_claim_need
     options = ("--set=namespaces={default,staging}",)
     owner = "meta.helm.sh/release-name=hamgr", f"meta.helm.sh/release-namespace={HOME}"
     stage.kubectl("annotate", *POLICIES, "--overwrite", *owner)  # that release cannot be installed beside foreign ones
-    stage.deploy(*options, "--set=image.repository=mistyped", source=last_release)
+    stage.deploy(*options, "--set=image.repository=localhost/mistyped", source=last_release)
     stage.deploy(*options)
     assert "hamgr-sets-pods" in stage.helm("get", "manifest", "hamgr", f"--namespace={HOME}")
     with pytest.raises(SandboxError, match="claim default/old-replica has the mark"):
