@@ -253,7 +253,7 @@ def protect(
     lines += (f"Warning: {each.text}." for each in diagnosis.findings if each.code == COMMITS_UNSYNCED)
     also = " and the strategy Recreate" if sets_strategy else ""
     also = " and the patch" if fixes else also
-    lines += offer.summarize(is_applied=fixes)
+    lines += offer.summarize(is_applied=fixes, has_recreate=sets_strategy)
     lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true"{also} there too.')
     fixed = list(offer.codes) if fixes else []
     return _report(output, "\n".join(lines), workload=name, protected=True, verdict=verdict.to_value(), fixed=fixed)

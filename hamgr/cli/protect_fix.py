@@ -79,9 +79,10 @@ class Fix:
             effect = "It restarts the pod once, which interrupts its clients" if self._replicas else "No pod runs now"
         return f"One patch adds {'; '.join(changes)}. {effect}."
 
-    def summarize(self, *, is_applied: bool) -> list[str]:
-        """Return the line that ends the command's report, if there is a patch."""
-        codes = ", ".join(self.codes)
+    def summarize(self, *, is_applied: bool, has_recreate: bool) -> list[str]:
+        """Return the line that ends the command's report, if there is a patch. has_recreate: the command has set it."""
+        names_strategy = self._sets_strategy and (is_applied or not has_recreate)
+        codes = ", ".join(("rolling-update",) * names_strategy + self.codes)
         if is_applied:
             return [f"Corrected: {codes}."]
         if reason := self.codes and (self._find_other_owner() or self._find_obstacle()):

@@ -46,7 +46,8 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
         raise CommandError(error.message, Exit.NO_PERMISSION) from None
     except Forbidden as error:
         text = (
-            f"{error.message}. To read the status, you need the Role hamgr-viewer in {namespace}, and --cluster unless "
+            f"{error.message}. If hamgr is not in {namespace}, add --hamgr-namespace. "
+            f"To read the status, you need the Role hamgr-viewer in {namespace}, and --cluster unless "
             f"the cluster's name is {_DEFAULT_CLUSTER}. Commands such as `protect` need the Role hamgr-operator there "
             "(with the profile etcd, the right to exec into hamgrd's pods), which controls all of hamgr. Without it, "
             "you can set the label hamgr.io/protect=true on your workload yourself"

@@ -28,8 +28,9 @@ _OF_WORKLOADS = (ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, ANNOTATION_SHARED)
 
 
 def _require_uninstalled(kube: Kube, install: Install | None) -> None:
-    if install is not None and not (install.release and is_orphaned(kube, install)):
-        uninstall = f"run `helm uninstall {install.release} -n {install.namespace}`" if install.release else "remove it"
+    if install is not None and not is_orphaned(kube, install):
+        uninstall = f"run `helm uninstall {install.release} -n {install.namespace}`"
+        uninstall = uninstall if install.release else "delete its manifests"
         raise CommandError(f"hamgr is still installed in namespace {install.namespace}: first {uninstall}")
     claims = kube.list(objects.PVC.collection()).items
     kept = (claim for claim in claims if objects.FINALIZER in claim["metadata"].get("finalizers", ()))
@@ -59,6 +60,7 @@ def _explain_kept_policies(kube: Kube) -> str:
 def _find_leftovers(kube: Kube, orphaned: Install | None) -> Iterator[Leftover]:
     yield from leftovers.find_chart_objects(kube, orphaned)  # first, since they may give a hamgrd its rights
     yield from leftovers.find_pull_pods(kube)
+    yield from leftovers.find_stranded_pods(kube)
     for kind in (objects.DEPLOYMENT, objects.STATEFUL_SET):
         yield from leftovers.find_marks(kube, kind, (LABEL_PROTECT,), _OF_WORKLOADS)
     for kind in (objects.REPLICA_SET, objects.PVC):  # a ReplicaSet copies its Deployment's annotations

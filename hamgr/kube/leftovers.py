@@ -11,9 +11,11 @@ from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import LABEL_PULLS_FOR
 from hamgr.kube.install import CHART_LABEL, DEFAULT_RELEASE, Install, find_owner
+from hamgr.kube.nodes import FENCED, has_taint, ready
 from hamgr.kube.objects import (
     CONFIG_MAP,
     LABEL_CLUSTER,
+    NODE,
     POD,
     PVC,
     Kind,
@@ -25,6 +27,8 @@ from hamgr.kube.objects import (
     namespace_of,
     uid_of,
 )
+from hamgr.kube.pods import node_of
+from hamgr.kube.volumes import claims_of
 
 _ADMISSION, _RBAC = "/apis/admissionregistration.k8s.io/v1", "/apis/rbac.authorization.k8s.io/v1"
 POLICY = Kind("ValidatingAdmissionPolicy", _ADMISSION, "validatingadmissionpolicies", namespaced=False)
@@ -85,11 +89,22 @@ def find_pull_pods(kube: Kube) -> list[Leftover]:
     return [Leftover(POD, pod) for pod in pods if name_of(pod).startswith("hamgr-pull-")]
 
 
+def find_stranded_pods(kube: Kube) -> list[Leftover]:
+    """Return the chart's pods whose deletion no kubelet confirms, which blocks that of their namespace.
+
+    A pod with a disk stays, because it may still write to it. Raises KubeError.
+    """
+    alive = {name_of(node) for node in _list(kube, NODE) if ready(node) and not has_taint(node, FENCED)}
+    pods = (pod for pod in _list(kube, POD, "=".join(CHART_LABEL)) if is_terminating(pod) and not claims_of(pod))
+    return [Leftover(POD, pod) for pod in pods if node_of(pod) not in alive]
+
+
 def find_chart_objects(kube: Kube, orphaned: Install | None) -> Iterator[Leftover]:
     """Yield the roles of failed hooks, and the objects of a release whose namespace was deleted. Raises KubeError.
 
-    That release may be of a parent chart, whose own objects must stay.
+    That release may be of a parent chart, whose own objects must stay. A rendered chart's objects have no owner.
     """
+    owner = orphaned if orphaned and orphaned.release else Install("")
     for kind in _OF_THE_CHART:
         for obj in sorted(_list(kube, kind), key=lambda each: name_of(each) == "hamgrd"):
             name, has_label = name_of(obj), CHART_LABEL in labels_of(obj).items()
@@ -98,7 +113,7 @@ def find_chart_objects(kube: Kube, orphaned: Install | None) -> Iterator[Leftove
             else:
                 is_ours = has_label or name.startswith("hamgrd") or name == "hamgr-claims"
                 is_ours |= orphaned is not None and name == f"{orphaned.release}-release-workloads"
-                is_left = is_ours and orphaned is not None and find_owner(obj) == orphaned
+                is_left = is_ours and orphaned is not None and find_owner(obj) == owner
             if is_left:
                 yield Leftover(kind, obj)
 

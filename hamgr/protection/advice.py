@@ -91,9 +91,8 @@ def _offer_write_probe(server: Server) -> tuple[str, str, Obj] | None:
     problem = "has no liveness probe that writes, so hamgr cannot see a hung disk"
     if has_write_probe(server):
         problem = "has a liveness probe that can take six minutes to fail on a hung disk, because it runs in a shell"
-    problem += (
-        f". The patch's probe needs no password, and writes {server.paths[0]}/{FILE}: check that this file appears"
-    )
+    problem += f". The patch's probe needs no password, and writes {server.paths[0]}/{FILE}"
+    problem += ": check that this file appears within a minute"
     if {"tcpSocket", "httpGet", "grpc"} & probe.keys():
         problem += ". It replaces the present liveness probe"
     change = {"containers": [{"name": server.name, "livenessProbe": probe}]}

@@ -32,6 +32,14 @@ def test_a_quoted_word_other_than_yes_grants_no_right(switch, word):
     assert list_rights(LIGHT | {switch: word}) == list_rights(LIGHT | {switch: False})
 
 
+def test_a_quoted_no_is_not_the_name_of_an_attachers_lease():
+    assert (
+        list_rights(LIGHT | {"attacherLease": "no"})
+        == list_rights(LIGHT)
+        != list_rights(LIGHT | {"attacherLease": "a"})
+    )
+
+
 @pytest.mark.parametrize("switch", ["replaceAttacher", "replaceDns", "protectAllNamespaces", "readSecrets"])
 def test_a_quoted_yes_grants_the_right(switch):
     granted = list_rights(LIGHT | {switch: True})

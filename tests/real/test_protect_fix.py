@@ -44,7 +44,7 @@ def test_all_patches_cost_one_restart(tmp_path):
             finally:
                 done.set()
                 watcher.join()
-        assert "Corrected: ignores-sigterm, readiness-delay, no-write-probe." in report
+        assert "Corrected: rolling-update, ignores-sigterm, readiness-delay, no-write-probe." in report
         assert "Can fail over: yes" in report
         new = cluster.find_user(claim)
         assert (set().union(*seen), max(map(len, seen))) == ({old, uid_of(new)}, 1)

@@ -1,4 +1,4 @@
-{{- with .Values.attacherLease }}
+{{- with include "hamgr.isOff" .Values.attacherLease | empty | ternary .Values.attacherLease "" }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

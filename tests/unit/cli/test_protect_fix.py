@@ -157,3 +157,11 @@ def test_a_restart_that_does_not_end_is_an_error_with_the_way_back(world, monkey
 def test_each_of_the_doctors_own_patches_also_sets_recreate(world):
     specs = [json.loads(shlex.split(each.text.split("`")[1])[-1])["spec"] for each in world.advice]
     assert [spec.get("strategy") for spec in specs] == [RECREATE["strategy"]] * 4
+
+
+@pytest.mark.parametrize(
+    ("flags", "begins"),
+    [([], "Not corrected: rolling-update, "), (["--recreate"], "Not corrected: ig"), (["--fix"], "Corrected: roll")],
+)
+def test_the_summary_names_the_strategy_unless_it_was_set_without_the_patch(world, flags, begins):
+    assert f"\n{begins}" in run_protect(world, "--yes", *flags)[0].output

@@ -68,6 +68,39 @@ def test_it_removes_taints_stamps_and_pull_pods_and_names_the_records_that_remai
     assert bodies["disk"] == {"metadata": {"uid": "disk", "annotations": {"hamgr.io/leader": None}}}
 
 
+def test_it_deletes_the_pods_of_hamgr_that_terminate_on_a_dead_node_unless_they_have_a_disk(cluster, purge):
+    status = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
+    cluster.add(NODE, "alive", {"spec": {}} | status)
+    cluster.add(NODE, "fenced", {"spec": {"taints": [FENCE_TAINT]}} | status)
+    cluster.add(NODE, "unready", {"spec": {}})
+    deleted = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
+    for node in ("alive", "fenced", "unready"):
+        cluster.add(POD, f"on-{node}", {"spec": {"nodeName": node}}, **deleted)
+    disks = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    cluster.add(POD, "etcd", {"spec": {"nodeName": "unready", "volumes": disks}}, **deleted)
+    assert purge("--yes")[0] == 0
+    assert [name for method, name in cluster.list_changes() if method == "DELETE"] == [
+        "on-fenced",
+        "on-unready",
+        "hamgr-sets-pods",
+    ]
+
+
+def test_it_deletes_the_roles_of_a_rendered_chart_only_once_its_namespace_is_gone(cluster, purge):
+    cluster.add(BINDING, "hamgrd", {"subjects": [{"namespace": "ha"}]})
+    cluster.add(ROLE, "hamgrd")
+    cluster.add(ROLE, "shop-reader")
+    cluster.objects[ACCOUNT] = {}
+    assert ("still installed" in purge("--yes")[1], cluster.list_changes()) == (True, [])
+    del cluster.objects[ACCOUNT]
+    assert purge("--yes")[0] == 0
+    assert [name for method, name in cluster.list_changes() if method == "DELETE"] == [
+        "hamgrd",
+        "hamgrd",
+        "hamgr-sets-pods",
+    ]
+
+
 def test_it_changes_nothing_in_a_dry_run_or_without_an_answer(cluster, purge):
     assert "label hamgr.io/protect of Deployment shop/db" in purge("--dry-run")[1]
     assert (purge()[0], cluster.list_changes()) == (64, [])
