@@ -196,7 +196,20 @@ def test_an_uninstall_during_a_fence_and_without_a_listed_namespace_leaves_nothi
     stage.leave()
     print(stage.run_plugin("purge", "--yes"))
     assert stage.list_tainted() == []
-    stage.sandbox.start(node)
     stage.until(lambda: HOME not in stage.kubectl("get", "namespaces"))
+    stage.sandbox.start(node)
     assert stage.list_traces() == stage.own_traces
     assert uid_of(stage.find_user("data-shop")) == uid_of(server)
+
+
+def test_a_rendered_install_is_removed_by_deleting_its_namespace_and_purging(stage, tmp_path):
+    values = "--set=profile=light,protectOnly=true,image.repository=localhost/mistyped"
+    manifests = tmp_path / "hamgr.yaml"
+    manifests.write_text(stage.helm("template", "guard", str(ROOT / "config/chart"), "--namespace=dba", values))
+    stage.kubectl("create", "namespace", "dba")
+    stage.kubectl("apply", f"--filename={manifests}")
+    with pytest.raises(SandboxError, match="still installed"):
+        stage.run_plugin("purge", "--yes")
+    stage.kubectl("delete", "namespace", "dba")
+    stage.run_plugin("purge", "--yes")
+    assert stage.list_traces() == stage.own_traces
