@@ -61,8 +61,9 @@ def evaluate(kubeconfig, expression, values=""):
     for template in (chart / "templates").glob("*.yaml"):
         template.rename(template.with_name(f"_{template.name}"))
     (chart / "templates/check.yaml").write_text(f"# {{{{ {expression} }}}}")
-    arguments = "template", "hamgr", str(chart), "--dry-run=server", f"--set=etcd.secret=own,{values}".rstrip(",")
-    return run_client("helm", kubeconfig, *arguments)
+    # Nor can the chart look up the sets' admission policies there.
+    settings = f"--set=etcd.secret=own,guardSets=false,{values}".rstrip(",")
+    return run_client("helm", kubeconfig, "template", "hamgr", str(chart), "--dry-run=server", settings)
 
 
 def create(kubeconfig, *objects):
