@@ -13,7 +13,7 @@ from simulation import kernel
 from simulation.model.api import ATTACHMENTS, LEASES, NODES, PODS
 from simulation.model.machine import LATE_STATUS
 from simulation.report_audits import Reports
-from simulation.stop_audits import audit_blows
+from simulation.stop_audits import audit_blows, was_isolated
 from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
@@ -102,6 +102,11 @@ class SimulatedPlay(Play):
 
     def _is_wrecked(self, workload):
         return False
+
+    def _has_node_stayed_healthy(self):
+        """`audit_blows` judges the fence of a node that looked partitioned."""
+        is_isolated = any(was_isolated(each, self._schedule) for each in self.witness.blows)
+        return super()._has_node_stayed_healthy() and not is_isolated
 
     def _audit_against_witness(self, workload, gap, acts, incidents):
         return self._audit_reports(workload, incidents)

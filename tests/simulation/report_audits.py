@@ -10,6 +10,7 @@ UNRECORDED, OVERSTATED, STILL_OPEN = "outage-unrecorded", "outage-overstated", "
 FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-clear"
 
 _EDGE_S = 0.5
+_ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
 _VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
@@ -69,7 +70,8 @@ class Reports:
         if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
             return
         if not any(_overlap_s(span, near) for span, _ in spans):
-            if took_s > 1 and not self._has_warned_instead(downtime):
+            adjoins = any(0 <= downtime.began - span.ended < _ROUNDING_S and not is_upper for span, is_upper in spans)
+            if took_s > 1 and not adjoins and not self._has_warned_instead(downtime):
                 yield f"{UNRECORDED}: {fact}"
             return
         own = [(span, is_upper_bound) for span, is_upper_bound in spans if _overlap_s(span, near)]

@@ -33,6 +33,10 @@ def audit_blows(blows, schedule):
                 yield f"{UNCLEAN_STOP}: {what} by force within its grace period; silence: {silent_s:.1f} s"
 
 
+def was_isolated(blow, schedule):
+    return _find_isolation(blow.machine, blow.at, schedule) < blow.at
+
+
 def _is_overdue(pod, at):
     return is_terminating(pod) and parse_time(pod["metadata"]["deletionTimestamp"]) <= at
 

@@ -73,7 +73,8 @@ class WatchedWorkload(Workload):
             if last and not working:
                 self.downtimes.append(Downtime(now, last))
             elif working and not last and self.downtimes:
-                self.downtimes[-1].ended, self.downtimes[-1].next = now - _PACE_S, working[-1]
+                over = self.downtimes[-1]
+                over.ended, over.next = now - _PACE_S, over.last if over.last in working else working[-1]
             last = working[0] if working else None
             kernel.wait(_PACE_S)
 
