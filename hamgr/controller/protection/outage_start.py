@@ -63,7 +63,7 @@ def find_service_end(
 
 def _list_signs(node: Obj | None, old: Obj | None, next_pods: Sequence[Obj]) -> Iterator[tuple[object, int, str, bool]]:
     if node is not None and (ready := condition(node, "Ready")).get("status") != "True":
-        yield ready.get("lastTransitionTime"), 0, f"{name_of(node)} became NotReady", True
+        yield ready.get("lastTransitionTime"), 0, f"{name_of(node)} became NotReady", False  # it may be long dead
     if old is None:
         for pod in next_pods:
             yield pod["metadata"].get("creationTimestamp"), 0, f"pod {name_of(pod)} was created", False
