@@ -43,7 +43,7 @@ class NodeBars(Chore):
         self._acquitted: Collection[str] = ()
         self._may_bar: bool | None = None  # None: the taints stay as they are
         self._is_wanted = Memo[bool]()
-        self._reported = self.findings
+        self._reports = Memo[tuple[Finding, ...]]()
 
     def advance(self, acquitted: Collection[str] = ()) -> bool:
         """Note whether hamgr may move any workload. Return whether the findings have changed.
@@ -59,8 +59,13 @@ class NodeBars(Chore):
             moves_any = (not explain_report_only(each, options) for each in workloads)
             is_wanted = self._is_wanted.of((workloads, options), lambda: any(moves_any))
             self._may_bar = None if options.maintenance else is_wanted
-        before, self._reported = self._reported, self.findings
-        return before != self._reported
+        # Not in `run_once`: a new leader publishes its first status before that runs.
+        before, self.findings = self.findings, self._reports.of((self._catalog.cache.changes(NODE),), self._report_bars)
+        return before != self.findings
+
+    def _report_bars(self) -> tuple[Finding, ...]:
+        nodes = sorted(self._catalog.cache.list(NODE), key=name_of)
+        return tuple(finding for node in nodes for finding in _report(node))
 
     def note_fence(self, record: FenceRecord) -> None:
         is_failed_start = record.reason.code == SICK_NODE and record.reason.data.get("cause") == Cause.FAILED_START
@@ -73,7 +78,6 @@ class NodeBars(Chore):
         marked = self._marked.of((cache.changes(NODE),), self._list_marked)
         names = sorted(marked.union(self._failed_starts, self._sightings.pod_networks))
         nodes = [node for name in names if (node := cache.get(NODE, name))]
-        self.findings = tuple(finding for node in nodes for finding in _report(node))
         self.notices = tuple(notice for node in nodes for notice in _report_old_condition(node))
         for node in nodes if self._may_bar is not None else ():
             with suppress(Conflict, NotFound):
