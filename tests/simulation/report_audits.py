@@ -70,8 +70,9 @@ class Reports:
         if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
             return
         if not any(_overlap_s(span, near) for span, _ in spans):
-            adjoins = any(0 <= downtime.began - span.ended < _ROUNDING_S and not is_upper for span, is_upper in spans)
-            if took_s > 1 and not adjoins and not self._has_warned_instead(downtime):
+            least = (span for span, is_upper_bound in spans if not is_upper_bound)  # rounding can shorten them to 0 s
+            touches = any(span.began < near.ended and near.began < span.ended + _ROUNDING_S for span in least)
+            if took_s > 1 and not touches and not self._has_warned_instead(downtime):
                 yield f"{UNRECORDED}: {fact}"
             return
         own = [(span, is_upper_bound) for span, is_upper_bound in spans if _overlap_s(span, near)]
