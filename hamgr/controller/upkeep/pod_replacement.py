@@ -13,12 +13,13 @@ from hamgr.kube.errors import Conflict, KubeError, NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, has_taint
-from hamgr.kube.objects import NODE, POD, Obj, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, Obj, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.pods import grace_of
 
 _IDLE_S = 30.0
 _AGAIN_S = 1.0
 _FOLLOW_S = 10.0  # kube-scheduler can miss a fresh taint, and put the replacement on the same node
+_FRESH_S = 1.0  # an older choice of pods is made again: the leader may have been cut off, and the node be back
 _QUICK_ROUNDS = 5  # a pod that tolerates every taint may return there for ever
 
 
@@ -57,16 +58,20 @@ class PodReplacement(Chore):
             self.pause_s = _IDLE_S
 
     def _replace_on(self, kube: Kube, node: str, errors: dict[str, str]) -> bool:
-        """A refusal for one pod, as by a webhook, does not keep the others there."""
+        """A refusal for one pod, as by a webhook, does not keep the others there.
+
+        A pod that has changed since it was chosen stays for now, because its kubelet may have reported it.
+        """
         if not (pods := self._select(kube, node)):
             return False
+        chosen_at = time.monotonic()
         with suppress(NotFound):
             if not has_taint(found := kube.get(NODE.path(node)), FENCED):
                 set_fence_taint(kube, found, present=True)
-        for pod in pods:
-            grace_s = 0 if self.uses_force else max(grace_of(pod), 1)
+        for pod in pods if time.monotonic() - chosen_at < _FRESH_S else self._select(kube, node):
+            path, grace_s = POD.path(name_of(pod), namespace_of(pod)), 0 if self.uses_force else max(grace_of(pod), 1)
             try:
-                kube.delete(POD.path(name_of(pod), namespace_of(pod)), uid=uid_of(pod), grace=grace_s)
+                kube.delete(path, uid=uid_of(pod), grace=grace_s, resource_version=revision_of(pod))
             except (NotFound, Conflict):
                 continue
             except KubeError as error:

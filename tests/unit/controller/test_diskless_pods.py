@@ -14,9 +14,9 @@ from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.doctor.subject import describe_protected as describe_subjects
-from hamgr.kube.errors import Forbidden
+from hamgr.kube.errors import Conflict, Forbidden
 from hamgr.kube.nodes import FENCED, has_taint
-from hamgr.kube.objects import DEPLOYMENT, NODE, POD, SERVICE
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD, SERVICE, revision_of
 from hamgr.protection.workloads import PROTECTED
 
 SHOP = "default/deployment/shop"
@@ -27,6 +27,7 @@ class ShopWorld(SickWorld):
 
     def __init__(self, text="", **spec):
         self.deleted, self.is_back, self.refused = [], False, ()
+        self.during_request = lambda: None
         super().__init__(text)
         template = {"metadata": {}, "spec": {"containers": [{"name": "main", "image": "shop"}], **spec}}
         self.labelled.put(
@@ -37,7 +38,7 @@ class ShopWorld(SickWorld):
 
     def make_diskless(self):
         kube = SimpleNamespace(
-            get=lambda path: self.kube.find(NODE, path.rpartition("/")[2]),
+            get=self._get_node,
             patch_merge=lambda path, patch: self.kube.change(NODE, path.rpartition("/")[2], spec=patch["spec"]),
             delete=self._delete,
         )
@@ -48,11 +49,17 @@ class ShopWorld(SickWorld):
         super().advance(seconds)
         self.replacement.run_once()
 
-    def _delete(self, path, uid, grace):
+    def _get_node(self, path):
+        self.during_request()
+        return self.kube.find(NODE, path.rpartition("/")[2])
+
+    def _delete(self, path, uid, grace, resource_version=""):
         namespace, _, name = path.split("/")[-3:]
         if name in self.refused:
             raise Forbidden(403, "Forbidden", "a webhook says no")
         pod = self.kube.get(POD, name, namespace)
+        if resource_version not in ("", revision_of(pod)):
+            raise Conflict(409, "Conflict", "the object has been modified")
         assert has_taint(self.kube.find(NODE, pod["spec"]["nodeName"]), FENCED)
         self.deleted.append((name, grace))
         self.kube.put(POD, pod | {"metadata": pod["metadata"] | {"deletionTimestamp": text_of(self.time + grace)}})
@@ -125,6 +132,28 @@ def test_its_pod_stays_if_the_kubelet_answers_just_before_the_deletion(world):
     world.is_back = True
     world.pass_time(20)
     assert (world.deleted, has_taint(world.kube.find(NODE, "n2"), FENCED)) == ([], False)
+
+
+def test_its_pod_stays_if_the_node_returns_while_the_leader_waits_for_the_api_server(world, monkeypatch):
+    def wait_until_node_is_back():
+        world.time, world.is_back = world.time + 4, True
+
+    monkeypatch.setattr("time.monotonic", lambda: world.time)
+    world.during_request = wait_until_node_is_back
+    world.crash("n2")
+    world.pass_time(20)
+    assert (world.is_back, world.deleted) == (True, [])
+
+
+def test_its_pod_stays_if_the_kubelet_reports_it_before_the_deletion_arrives(world):
+    def report_pod():
+        set_ready(world, "shop-1", is_ready=True)
+        world.is_back = True
+
+    world.during_request = report_pod
+    world.crash("n2")
+    world.pass_time(20)
+    assert (world.is_back, world.deleted) == (True, [])
 
 
 def test_its_pod_stays_while_a_guard_holds_the_fence_of_its_node(world):
