@@ -30,12 +30,17 @@ def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Nu
     """Return a sentence about acknowledged writes, and whether it excludes a loss."""
     text, is_certain = _describe_proofs(story, outages, readings)
     events = (noted.event for noted in (*story.of(WORKLOAD_UP), *story.of(WORKLOAD_DOWN)))
-    if unsynced := {each.resource: str(each.data["unsynced"]) for each in events if each.data.get("unsynced")}:
-        warning = (
-            f"Rows may be lost, unless the server kept running or stopped cleanly. {'. '.join(unsynced.values())}."
-        )
-        return warning if is_certain else f"{text} {warning}", False
-    return text, is_certain
+    unsynced = {each.resource: str(each.data["unsynced"]) for each in events if each.data.get("unsynced")}
+    if not unsynced:
+        return text, is_certain
+    of_nodes = (fence for fence in story.fences if fence.outcome == "succeeded" and "/" not in fence.target)
+    has_lost_node = any(unsynced.keys() & fence.workloads for fence in of_nodes)
+    unless = "" if has_lost_node else ", unless the server kept running or stopped cleanly"
+    warning = f"Rows may be lost in {some_of(sorted(unsynced))}{unless}. {'. '.join(unsynced.values())}."
+    if not is_certain:
+        return f"{text} {warning}", False
+    others = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims")} - {*unsynced}
+    return f"{warning} For {some_of(sorted(others))}: {text}" if others else warning, False
 
 
 def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:

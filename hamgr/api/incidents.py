@@ -186,11 +186,10 @@ def _cause(story: Story, first: Noted) -> str:
         return f"{'nodes' if len(story.lost) > 1 else 'node'} {' and '.join(story.lost)} fell silent"
     if faults := [*story.ailing, *(noted for noted in story.failures if noted.task == "monitor")]:
         return min(faults, key=lambda noted: noted.number).event.text
-    if down := next((noted for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("unasked")), None):
+    unasked = (noted for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("unasked"))
+    if down := next(unasked, first if is_observed_outage(first.event) else None):
         count = len({noted.event.resource for noted in story.of(WORKLOAD_DOWN)})
         return f"{count} workloads were interrupted; first, {down.event.text}" if count > 1 else down.event.text
-    if is_observed_outage(first.event):
-        return first.event.text
     if orders := [noted for noted in story.of("order") if noted.at <= first.at]:
         return orders[-1].event.text
     for noted in story.of("transition"):

@@ -68,7 +68,8 @@ def _measure(own: Sequence[Event], loss: Event | None, waits: Sequence[Event]) -
     """waits: each time that hamgr began to wait for the outage's node, because it had fallen silent."""
     down, up = own[0], next((each for each in own if each.code == WORKLOAD_UP), None)
     since, by, is_bound = _find_start(down, loss)
-    is_bound = is_bound and (up is None or _is_upper_bound(own, up, since, () if loss else waits))
+    may_have_died_before = loss is not None and find_last_service(loss) is None
+    is_bound &= not may_have_died_before and (up is None or _is_upper_bound(own, up, since, () if loss else waits))
     if loss and up and not is_bound:
         since, by = _find_certain_start(down, loss, waits)
     noticed = seconds(down.at)

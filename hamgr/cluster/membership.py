@@ -35,7 +35,7 @@ UP = frozenset({MembershipState.MEMBER, MembershipState.KUBELET})
 TEXTS = {
     MembershipState.UNSEEN: "node {node} was never seen",
     MembershipState.MEMBER: "node {node} is up, and hamgrd runs there",
-    MembershipState.KUBELET: "node {node} is up, and no hamgrd runs there",
+    MembershipState.KUBELET: "node {node} counts as up, and no hamgrd runs there",
     MembershipState.LOST: "node {node} fell silent",
     MembershipState.FENCED: "node {node} is fenced",
     MembershipState.OFFLINE: "node {node} has shut down cleanly",

@@ -3,17 +3,21 @@
 import re
 
 import yaml
-from fixtures.protected_campaign.schedules import (
-    FAULTS,
-    KINDS,
-    PHASES,
-    RETURNS,
-    SICK_FAULTS,
-    Case,
-    Order,
-    Schedule,
-    Twist,
-)
+from fixtures.protected_campaign import schedules
+from fixtures.protected_campaign.schedules import SICK_FAULTS, Case, Order, Schedule, Twist
+
+_MOST_CASES = 4
+_TYPES = {bool: (bool, "true or false"), int: (int, "a whole number"), float: (int | float, "a number")}
+_CHOICES = {
+    "nodes": (2, 3),
+    "fault": (*schedules.FAULTS, *SICK_FAULTS, "none"),
+    "returns": (*schedules.RETURNS, ""),
+    "deletion": schedules.DELETIONS,
+    "driver_errors": schedules.DRIVER_ERRORS,
+    "second_fault": schedules.SECOND_FAULTS,
+    "closed_ports": schedules.CLOSED_PORTS,
+    "kind": schedules.KINDS,
+}
 
 
 def format_scenario(schedule):
@@ -35,28 +39,54 @@ def _list_settings(value):
 def parse_scenario(text):
     """Raises ValueError."""
     try:
-        fields = _parse_order(yaml.safe_load(text))
-        cases = tuple(Case(**_parse_order(each)) for each in fields.pop("cases"))
-        twists = (re.fullmatch(r"(.+) (\S+) s after the (\w+)", each) for each in fields.pop("twists", ()))
-        schedule = Schedule(**fields, cases=cases, twists=tuple(Twist(e[1], e[3], float(e[2])) for e in twists))
-    except (yaml.YAMLError, TypeError, KeyError, AttributeError) as error:
-        raise ValueError(f"it is not a scenario ({error!r})") from error
-    for word, choices in (
-        (schedule.fault, (*FAULTS, *SICK_FAULTS, "none")),
-        (schedule.returns, (*RETURNS, "")),
-        *((each.kind, KINDS) for each in cases),
-        *((each.phase, PHASES) for each in schedule.twists),
-    ):
-        if word not in choices:
-            raise ValueError(f"it is not a scenario ({word!r} is not one of {choices})")
+        fields = _parse_fields(yaml.safe_load(text), Schedule, schedules.CLUSTER_ACTIONS)
+        cases = tuple(Case(**_parse_fields(each, Case, schedules.CASE_ACTIONS)) for each in fields["cases"])
+        schedule = Schedule(**fields | {"cases": cases, "twists": tuple(map(_parse_twist, fields.get("twists", ())))})
+        if not 1 <= len(cases) <= _MOST_CASES:
+            raise ValueError(f"it needs 1 to {_MOST_CASES} cases")
+        if schedule.fault.startswith("hung") and not all(case.is_watched for case in cases):
+            raise ValueError(f"only a case with `is_watched: true` has the probes that reveal a {schedule.fault}")
+    except (yaml.YAMLError, ValueError) as error:
+        raise ValueError(f"it is not a scenario: {error}") from error
     return schedule
 
 
-def _parse_order(fields):
+def _parse_fields(fields, kind, actions):
+    """kind: Schedule or Case. actions: those that its order may name."""
+    required = [name for name in kind._fields if name not in kind._field_defaults]
+    if not isinstance(fields, dict) or not fields.keys() >= set(required):
+        raise ValueError(f"a {kind.__name__.lower()} needs the fields {', '.join(required)}")
+    for name, value in fields.items():
+        _require_choice("a field", name, kind._fields)
+        if name in _CHOICES:
+            _require_choice(name, value, _CHOICES[name])
+        elif name != "order":
+            types, what = _TYPES.get(kind.__annotations__[name], (list, "a list"))
+            if not isinstance(value, types):
+                raise ValueError(f"{name} must be {what}, not {value!r}")
     if "order" not in fields:
         return fields
-    action, _, at = fields["order"].rpartition(" at ")
-    return fields | {"order": Order(action, float(at.removesuffix(" s")))}
+    action, at = _match(r"(.+) at ([+-]?[\d.]+) s", fields["order"], "restart at -5 s")
+    _require_choice("the action", action, actions)
+    return fields | {"order": Order(action, float(at))}
+
+
+def _parse_twist(text):
+    event, delay, phase = _match(r"(.+) ([\d.]+) s after the (\w+)", text, "kill the leader 0.5 s after the detach")
+    _require_choice("a twist", event, (*schedules.TWISTS, *schedules.SIMULATED_TWISTS))
+    _require_choice("the phase", phase, schedules.PHASES)
+    return Twist(event, phase, float(delay))
+
+
+def _match(pattern, text, example):
+    if not (found := re.fullmatch(pattern, str(text))):
+        raise ValueError(f"{text!r} does not have the form {example!r}")
+    return found.groups()
+
+
+def _require_choice(name, value, choices):
+    if value not in choices:
+        raise ValueError(f"{name} must be one of {', '.join(map(repr, dict.fromkeys(choices)))}, not {value!r}")
 
 
 def list_simpler(schedule):

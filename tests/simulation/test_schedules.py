@@ -1,5 +1,7 @@
 """hamgr passes every audit on the model, and the simulation can be relied on to repeat itself."""
 
+import json
+
 import pytest
 from fixtures.protected_campaign.schedules import FIRST_SMALL_SEED, PHASES, SEEDS_PER_STAGE, draw_schedule
 
@@ -41,7 +43,29 @@ def test_a_scenario_file_describes_its_schedule_completely():
     assert [parse_scenario(format_scenario(each)) for each in schedules] == schedules
 
 
-@pytest.mark.parametrize("text", ["", "seed: [", "seed: 1", "{seed: 1, nodes: 2, fault: crsh, cases: [{kind: claim}]}"])
-def test_a_faulty_scenario_file_is_refused(text):
+@pytest.mark.parametrize(
+    ("change", "refusal"),
+    [
+        ({"nodes": "two"}, "nodes must be one of 2, 3"),
+        ({"fault": "crsh"}, "fault must be one of 'crash'"),
+        ({"fault": "hung disk"}, "is_watched: true"),
+        ({"second_fault": "api server"}, "'apiserver'"),
+        ({"secnd_fault": "apiserver"}, "a field must be one of"),
+        ({"cases": []}, "1 to 4 cases"),
+        ({"cases": [{}]}, "a case needs the fields kind"),
+        ({"cases": [{"kind": "claim", "stop_s": "3s"}]}, "stop_s must be a number"),
+        ({"cases": [{"kind": "claim", "order": "drain at +1 s"}]}, "the action must be one of 'restart'"),
+        ({"order": "drain"}, "does not have the form"),
+        ({"twists": ["kill teh leader 1 s after the taint"]}, "a twist must be one of 'kill the leader'"),
+    ],
+)
+def test_a_mistake_in_a_scenario_file_is_named(change, refusal):
+    text = json.dumps({"seed": 1, "nodes": 2, "fault": "crash", "cases": [{"kind": "claim"}]} | change)
+    with pytest.raises(ValueError, match=refusal):
+        parse_scenario(text)
+
+
+@pytest.mark.parametrize("text", ["", "seed: [", "seed: 1"])
+def test_a_file_without_a_scenario_is_refused(text):
     with pytest.raises(ValueError, match="it is not a scenario"):
         parse_scenario(text)

@@ -257,6 +257,14 @@ def test_an_incident_of_two_workloads_does_not_name_only_the_first(world):
     assert world.list_incidents()[0].cause.startswith(f"2 workloads were interrupted; first, {DB} is down")
 
 
+def test_an_incident_of_two_restarts_does_not_name_only_the_first(world):
+    world.serve("other", "n2")
+    for pod in ("db-1", "other-1"):
+        delete_pod(world, pod)
+    world.pass_time(2)
+    assert world.list_incidents()[0].cause.startswith(f"2 workloads were interrupted; first, {DB} is down")
+
+
 def test_scaling_to_zero_is_no_outage(world):
     world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
     delete_pod(world)
