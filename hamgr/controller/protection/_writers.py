@@ -66,22 +66,26 @@ class Writers:
             other: e for other, e in self.pods.items() if other != uid and (e.node, e.slot) == (pod.node, pod.slot)
         }
         last = (e for other, e in rivals.items() if other in staying or (e.ended_at or 0.0) >= pod.ended_at)
-        starts = (each.started_at for each in (*last, *self._list_successors(uid)))
+        starts = (each.started_at for each in (*last, *self._find_successors(uid).values()))
         return pod.ended_at - min(filter(None, starts), default=inf)
 
-    def _list_successors(self, uid: str) -> list[Writer]:
+    def _find_successors(self, uid: str) -> dict[str, Writer]:
         """Return the later pods on the same node, where nothing keeps two pods from mounting one disk."""
         pod = self.pods[uid]
-        later = list(self.pods.values())[list(self.pods).index(uid) + 1 :]
-        return [each for each in later if pod.slot and (each.node, each.slot) == (pod.node, pod.slot)]
+        later = list(self.pods.items())[list(self.pods).index(uid) + 1 :]
+        return {other: each for other, each in later if pod.slot and (each.node, each.slot) == (pod.node, pod.slot)}
 
     def _covers(self, fence: FenceRecord, uid: str) -> bool:
-        """A fence comes too late for a pod whose replacement may already have run beside it."""
+        """A fence comes too late for a pod whose replacement may already have run beside it.
+
+        A replacement that the fence found on the node counts, since its kubelet may not have reported its start.
+        """
         pod, listed = self.pods[uid], {each.uid for each in fence.pods}
         if fence.target.node != pod.node or (fence.ended_at and pod.created_at > fence.ended_at):
             return False
-        early = (each for each in self._list_successors(uid) if each.created_at <= fence.started_at)
-        return not any(uid not in listed or (each.started_at or inf) <= fence.started_at for each in early)
+        early = {other: e for other, e in self._find_successors(uid).items() if e.created_at <= fence.started_at}
+        has_started = any((each.started_at or inf) <= fence.started_at for each in early.values())
+        return not early or (uid in listed and listed.isdisjoint(early) and not has_started)
 
 
 def read_creation(pod: Obj) -> float:
