@@ -82,7 +82,7 @@ def _measure(own: Sequence[Event], loss: Event | None, waits: Sequence[Event]) -
         spending = "" if up else str(own[-1].data.get("owner", ""))
         return Outage(down.resource, text_of(since), by, meant=up is not None, spent=spent, spending=spending)
     until = max(up.data.get("unanswered_since", seconds(up.at)), noticed)  # the later failures may be hamgr's alone
-    until = max(up.data.get("until", until), since)
+    until = max(up.data.get("until", until if is_bound else up.data.get("seen_down_at", until)), since)
     excess_s = seconds(up.at) - until
     for owner in sorted(spent, key=lambda each: each == "application")[::-1]:
         cut_s = max(min(excess_s, spent[owner]), 0.0)

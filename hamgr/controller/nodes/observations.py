@@ -260,6 +260,12 @@ class NodeObservations:
         """Return the nodes whose hamgrd has fallen silent without a goodbye. From any thread."""
         return set(self._notice.list_suspects() if self._notice else ()) - self._goodbyes
 
+    def list_presumed_members(self) -> list[str]:
+        """Return the members of which a daemon that has just started has had no sign of life, only their keys."""
+        if self._notice is None or self.seen_for_s() > _LATE_S:
+            return []
+        return [node for node in sorted(self.members) if node not in self._goodbyes and self.last_sign(node) is None]
+
     def is_heard_by_peers(self, node: str) -> bool:
         """Whether the node's hamgrd is a member that a majority of the others has not reported as silent."""
         members, notice = set(self.members), self._notice

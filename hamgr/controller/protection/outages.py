@@ -32,6 +32,7 @@ from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Workload
 
+_TAKEOVER_S = 5.0  # by then a new leader has checked the nodes and pods of the outages that it inherits
 _CAUSES = {
     Loss.LOST: "{} is lost",
     Loss.FENCED: "{} is lost",
@@ -128,7 +129,12 @@ class Outages:
         has_answered = all(sightings.has_reached_run(pod) for pod in pods if name_server(pod) in sightings.reached)
         ready_at = max(Run.of(pod).ready_at for pod in pods)  # Kubernetes rounds down to whole seconds
         was_unseen = (1 if failover.is_missed else failover.began) < ready_at + 1 < self._leads_since
-        return {"probed": has_answered and all(map(is_probed, pods))} | ({"until": ready_at} if was_unseen else {})
+        end: dict[str, Any] = {"probed": has_answered and all(map(is_probed, pods))}
+        if was_unseen:
+            end["until"] = ready_at
+        elif ready_at < failover.began < self._leads_since and self._parts.now() - self._leads_since < _TAKEOVER_S:
+            end["seen_down_at"] = failover.began  # a pod that stayed Ready may have been back before this leader came
+        return end
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
         failover.is_inherited = False

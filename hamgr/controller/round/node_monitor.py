@@ -29,6 +29,7 @@ class NodeMonitor:
 
     def __init__(self, parts: Parts, fences: Fences, settled: Callable[[], bool], timing: DiskTiming) -> None:
         """settled: as in `Leader`."""
+        self._parts = parts
         self._cluster_state = parts.cluster_state
         self._observations = parts.observations
         self._executor = parts.executor
@@ -94,6 +95,9 @@ class NodeMonitor:
             if self._cluster_state.membership(node) is MembershipState.KUBELET:
                 text = f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
                 yield Finding("member-gone", text, node=node)
+        for node in self._observations.list_presumed_members() if self._parts.protects_workloads else ():
+            if node != self._parts.settings.node:
+                yield Finding("member-gone", f"the leader has just started, and has not heard {node} yet", node=node)
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
