@@ -66,7 +66,11 @@ class Writers:
             other: e for other, e in self.pods.items() if other != uid and (e.node, e.slot) == (pod.node, pod.slot)
         }
         last = (e for other, e in rivals.items() if other in staying or (e.ended_at or 0.0) >= pod.ended_at)
-        starts = (each.started_at for each in (*last, *self._find_successors(uid).values()))
+        successors = self._find_successors(uid)
+        starts = [each.started_at for each in (*last, *successors.values())]
+        silent = (e for other, e in successors.items() if other not in staying and e.ended_at is None)
+        if any(each.started_at is None and each.created_at <= pod.ended_at for each in silent):
+            starts.append(pod.ended_at)  # its kubelet has reported nothing, so it may have started at any time
         return pod.ended_at - min(filter(None, starts), default=inf)
 
     def _find_successors(self, uid: str) -> dict[str, Writer]:
