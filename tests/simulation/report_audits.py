@@ -108,7 +108,7 @@ class Reports:
             if said.ready and not status.found and (down_s := self._measure_known_down_s(at)) > _NOTICE_S:
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return
-            before = Gap(at - _RETURN_S, at)
+            before = Gap(at + _EDGE_S - _RETURN_S, at + _EDGE_S)  # an outage that has just begun is no false report
             if said.is_down and self._measure_served_s(before) > _RETURN_S - 0.2 and not self._measure_blind_s(before):
                 yield f"{FALSE_DOWN}: at {at - self._began:.1f} s, {self._name} had served for {_RETURN_S:g} s"
                 return
