@@ -96,7 +96,10 @@ def _take_wait(stories: list[Story], loss: Event, at: float) -> list[Noted]:
 
 
 def _joined(stories: Sequence[Story]) -> list[Story]:
-    """Merge each story into an earlier one in which the same resource is still down."""
+    """Merge each story into an earlier one in which the same resource is still down.
+
+    A story can continue several earlier ones. The events of each open outage then go to the story that began it.
+    """
     joined: list[Story] = []
     down: list[set[str]] = []  # for each joined story
     for story in stories:
@@ -105,9 +108,12 @@ def _joined(stories: Sequence[Story]) -> list[Story]:
         if at == len(joined):
             joined.append(Story())
             down.append(set())
-        joined[at].noted += story.noted
+        owners = [next((n for n, names in enumerate(down) if each.event.resource in names), at) for each in story.noted]
+        for owner, noted in zip(owners, story.noted, strict=True):
+            joined[owner].noted.append(noted)
         joined[at].fences += story.fences
-        down[at] = _still_down(joined[at])
+        for owner in {at, *owners}:
+            down[owner] = _still_down(joined[owner])
     return joined
 
 

@@ -33,11 +33,13 @@ class Reports:
         self._downtimes = [each for each in workload.downtimes if not _overlap_s(each, self._find_unwanted())]
 
     def _find_unwanted(self):
-        """Return the time in which the workload was scaled to zero or had no label."""
+        """Return the time in which the workload was scaled to zero or had no label, as far as any leader knew."""
         names = ("scale to 0", "replace the manifest" * self._workload.case.is_variant)
         actions = self._workload.actions
         began = min((each.began for each in actions if each.name in names), default=inf)
-        return Gap(began, max((each.ended for each in actions if each.name == "restore"), default=0) + _NOTICE_S)
+        restored_at = max((each.ended for each in actions if each.name == "restore"), default=0)
+        seen_at = next((at for at, _ in self._statuses if at > restored_at), restored_at)
+        return Gap(began, max(restored_at + _NOTICE_S, seen_at))
 
     def _measure_blind_s(self, span):
         return sum(_overlap_s(each, span) for each in self._blind)

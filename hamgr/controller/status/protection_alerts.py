@@ -28,7 +28,7 @@ _FORGET_S = 600.0  # after a workload has left the status
 _LABEL_LOST = "label-lost"
 _OWED = "all-clear owed"  # after a failover, and while a message is on its way
 _MAY_BE_DOWN = ("workload-not-ready", "workload-unreachable", "probe-timed-out")
-_NODE_MAY_BE_DOWN = ("member-gone", "node-silent")
+_NODE_MAY_BE_DOWN = ("member-gone", "node-silent", "node-offline")
 _RANKS = {UNSURE: 1, WAIT: 2, NO: 3}
 _HEADLINE = re.compile(r"^\S+ cannot fail over( or restart)?(?::|, because) ")  # of a finding; the summary has it
 _WORDS = {  # the task and the summary of each state's message
@@ -81,7 +81,7 @@ class ProtectionAlerts(Chore):
         self._status, self._verdicts, now = status, dict(Verdicts(status).judge_all()) | lost, self._clock()
         doubted = {each.resource for each in status.found if each.code in _MAY_BE_DOWN}
         if silent := {each.node for each in status.found if each.code in _NODE_MAY_BE_DOWN}:
-            doubted |= {each.id for each in status.protected if silent.intersection(each.nodes)}
+            doubted |= {each.id for each in status.protected if silent & {each.pods.get(p) for p in each.ready}}
         for name in {*self._verdicts, *self._told, *self._since}:
             state = self._verdicts[name].answer if name in self._verdicts else ""
             state = MOVING if state == YES and name in doubted else state
