@@ -12,6 +12,7 @@ FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-cle
 _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
+_LEASE_S = 10.5  # between two renewals of a kubelet's Lease
 _VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
@@ -103,11 +104,18 @@ class Reports:
             return at - since - self._measure_blind_s(Gap(since, at)) - self._unseen_s
         return 0.0
 
+    def _awaits_first_renewal(self, at, status, said):
+        """Of a node without a hamgrd, a new leader may have no sign but the Lease, which is not late at first."""
+        leads_since = next(when for when, each in self._statuses if each.token == status.token)
+        has_hamgrd = any(each.hamgrd for each in status.nodes if each.name in said.nodes)
+        return not has_hamgrd and at - leads_since < _LEASE_S + _NOTICE_S
+
     def audit_statuses(self):
         for at, status in self._statuses:
             if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
                 continue
-            if said.ready and not status.found and (down_s := self._measure_known_down_s(at)) > _NOTICE_S:
+            is_ok, down_s = said.ready and not status.found, self._measure_known_down_s(at)
+            if is_ok and down_s > _NOTICE_S and not self._awaits_first_renewal(at, status, said):
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return
             before = Gap(at + _EDGE_S - _RETURN_S, at + _EDGE_S)  # an outage that has just begun is no false report

@@ -17,6 +17,7 @@ from hamgr.fencer.level_table import spec_of
 from hamgr.planner.node_set import WATCHED_ONLY
 
 _ASK_AGAIN_S = 1.0
+_WARN_LATE_S = 1.0  # a busy kubelet renews its Lease a little late
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,13 +92,21 @@ class NodeMonitor:
     def list_findings(self) -> Iterator[Finding]:
         """Report the nodes that may be down, though they are not lost yet."""
         yield from self.silent_nodes.list_findings()
-        for node in self._cluster_state.unconfirmed.names:
-            if self._cluster_state.membership(node) is MembershipState.KUBELET:
-                text = f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
+        for node, membership in self._cluster_state.memberships.items():
+            if membership is MembershipState.KUBELET and (text := self._explain_doubt(node)):
                 yield Finding("member-gone", text, node=node)
         for node in self._observations.list_presumed_members() if self._parts.protects_workloads else ():
             if node != self._parts.settings.node:
                 yield Finding("member-gone", f"the leader has just started, and has not heard {node} yet", node=node)
+
+    def _explain_doubt(self, node: str) -> str:
+        """Return why a node without a hamgrd may be down, or ""."""
+        if node in self._cluster_state.unconfirmed.names:
+            return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
+        catalog = self._parts.catalog
+        if catalog and catalog.list_placements(node) and (self._observations.late_s(node) or 0.0) > _WARN_LATE_S:
+            return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
+        return ""
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
