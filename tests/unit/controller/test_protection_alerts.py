@@ -34,7 +34,9 @@ class Site:
 
     def hold(self, code="", seconds=LASTS_S + 2, text="the reason", node=""):
         """Let every workload have this finding for a while, and return the tasks of the new messages."""
-        protected = () if code == "label-lost" else tuple(WorkloadStatus(name, 1, pods=PODS) for name in self.names)
+        names = () if code == "label-lost" else self.names
+        ready = () if code == "workload-not-ready" else tuple(PODS)
+        protected = tuple(WorkloadStatus(name, 1, ready=ready, pods=PODS) for name in names)
         findings = tuple(Finding(code, text, resource="" if node else name, node=node) for name in self.names if code)
         self.status, self.sent = StatusDoc("c", protected=protected, findings=findings), []
         for _ in range(int(seconds)):
@@ -86,7 +88,7 @@ def test_the_all_clear_waits_until_the_workload_serves(site, code):
     assert [site.hold(each) for each in ("no-second-node", code, "")] == [[WARNING], [], [ALL_CLEAR]]
 
 
-@pytest.mark.parametrize("code", ["member-gone", "node-silent"])
+@pytest.mark.parametrize("code", ["member-gone", "node-silent", "node-offline"])
 def test_the_all_clear_waits_while_the_node_of_the_workloads_pod_may_be_down(site, code):
     site.hold("no-second-node")
     assert (site.hold(code, node="n1"), site.hold(code, node="n2")) == ([], [ALL_CLEAR])
