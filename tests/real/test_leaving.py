@@ -106,7 +106,11 @@ def test_a_cordoned_pool_is_drained_from_the_primarys_node_on_to_nodes_without_a
     stage.sandbox.add_node("n3")
     stage.sandbox.add_node("n4")
     stage.drain(*stage.await_pair())
-    assert stage.run_plugin("events", "--since=1h").count("joins without a hamgrd") == 2
+    events = stage.run_plugin("events", "--since=1h")
+    invited = {node for node in ("n3", "n4") if f"node {node} joins without a hamgrd" in events}
+    with_hamgrd = {node.name for node in stage.status().nodes if node.hamgrd}  # an evicted hamgrd may arrive first
+    assert invited
+    assert invited | with_hamgrd >= {"n3", "n4"}
 
 
 def test_a_cordoned_pool_is_drained_from_the_replicas_node_on(stage):
