@@ -207,7 +207,8 @@ class NodeObservations:
         if (gone := self._gone_since.get(node)) is not None and (ttl_s := self._ttl_s.get(node)) is not None:
             # A new daemon gives each lease a full term, however old its last renewal is.
             is_new = self._notice is not None and beat_s is None and gone - self._began < ttl_s + _EXPIRY_S
-            signs += [] if is_new else [(self._clock() - gone + ttl_s + _EXPIRY_S, "its hamgrd's lease")]
+            if not is_new:
+                signs.append((self._clock() - gone + ttl_s + _EXPIRY_S, "its hamgrd's lease"))
         age_s = None if self._leases is None else self._leases.age_s(node)
         if age_s is not None and age_s < self.seen_for_s() - 1:  # else it was old when we saw it first, perhaps
             signs.append((age_s, "its kubelet's Lease"))

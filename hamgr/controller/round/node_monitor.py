@@ -103,8 +103,8 @@ class NodeMonitor:
         """Return why a node without a hamgrd may be down, or ""."""
         if node in self._cluster_state.unconfirmed.names:
             return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
-        catalog = self._parts.catalog
-        if catalog and catalog.list_placements(node) and (self._observations.late_s(node) or 0.0) > _WARN_LATE_S:
+        is_late, catalog = (self._observations.late_s(node) or 0.0) > _WARN_LATE_S, self._parts.catalog
+        if is_late and catalog and catalog.list_placements(node):
             return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
         return ""
 
