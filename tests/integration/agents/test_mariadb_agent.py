@@ -182,6 +182,12 @@ def monitored(context: Context, params: dict[str, Any]) -> tuple[MariaDbAgent, A
     return agent, ctx, now
 
 
+def take_writers_lock(session: Session) -> None:
+    """Wait for the lock: the server releases that of the last monitor's session a moment after it was closed."""
+    with session.patience(20):
+        assert locked(session, 20)
+
+
 @pytest.mark.essential
 def test_started_means_that_it_answers(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
@@ -502,8 +508,8 @@ def test_the_row_of_the_last_leader_has_as_long_as_any_other(
     agent, ctx, _ = monitored(
         context, params_for(server_on_disk, world) | {"write_timeout": "60s", "sql_timeout": "3s"}
     )
-    with Session(Login("127.0.0.1", server_on_disk.port, "root", "secret", bound_s=0.3)) as past:
-        assert locked(past, 0)
+    with Session(Login("127.0.0.1", server_on_disk.port, "root", "secret")) as past:
+        take_writers_lock(past)
         disk.stall("pvc-1")
         with pytest.raises(pymysql.OperationalError, match="timed out"):
             past.run("REPLACE INTO hamgr.probe VALUES (1, NOW())")
@@ -538,7 +544,7 @@ def test_a_session_of_a_past_leader_is_ended_before_the_next_one_writes(
     agent, ctx, _ = monitored(context, params)
     login = Login("127.0.0.1", server.port, "root", "secret")
     with Session(login) as past, Session(login) as other:
-        assert locked(past, 0)
+        take_writers_lock(past)
         assert other.one("SELECT 1") == 1
         assert agent.perform("monitor", ctx).reason == ""
         with pytest.raises(pymysql.OperationalError):
