@@ -274,7 +274,6 @@ class LeaderSession:
             yield Finding("alert", text)
         for problem in chain(*self._parts.settings.presets.problems.values()):
             yield Finding("preset-invalid", f"a Helm value (or hamgrd's presets.yaml) is invalid: {problem}")
-        yield from self._leader.node_monitor.list_findings()
         yield from self._leader.isolations.list_findings()
         yield from self._guard.report_limit(self._leader.fences.records)
         for chore in self._background.chores:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from hamgr.api.status import Finding
@@ -14,6 +14,7 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.round.silent_nodes import SilentNodes
 from hamgr.controller.round.witnesses import Witnesses
 from hamgr.fencer.level_table import spec_of
+from hamgr.kube.pods import node_of
 from hamgr.planner.node_set import WATCHED_ONLY
 
 _ASK_AGAIN_S = 1.0
@@ -92,21 +93,29 @@ class NodeMonitor:
     def list_findings(self) -> Iterator[Finding]:
         """Report the nodes that may be down, though they are not lost yet."""
         yield from self.silent_nodes.list_findings()
-        for node, membership in self._cluster_state.memberships.items():
-            if membership is MembershipState.KUBELET and (text := self._explain_doubt(node)):
+        presumed = set(self._observations.list_presumed_members() if self._parts.protects_workloads else ())
+        for node in self._parts.cluster.nodes:
+            if text := self._explain_doubt(node, presumed):
                 yield Finding("member-gone", text, node=node)
-        for node in self._observations.list_presumed_members() if self._parts.protects_workloads else ():
-            if node != self._parts.settings.node:
-                yield Finding("member-gone", f"the leader has just started, and has not heard {node} yet", node=node)
 
-    def _explain_doubt(self, node: str) -> str:
-        """Return why a node without a hamgrd may be down, or ""."""
-        if node in self._cluster_state.unconfirmed.names:
-            return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
-        is_late, catalog = (self._observations.late_s(node) or 0.0) > _WARN_LATE_S, self._parts.catalog
-        if is_late and catalog and catalog.list_placements(node):
-            return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
+    def _explain_doubt(self, node: str, presumed: Container[str]) -> str:
+        """Return why a node may be down, or "". presumed: members that a new daemon has not heard yet."""
+        membership = self._cluster_state.membership(node)
+        if membership is MembershipState.MEMBER and node not in self._observations.members:
+            return f"the hamgrd of {node} is gone, and the node's state is not known yet (`hamgr events --node {node}`)"
+        if membership is MembershipState.KUBELET:
+            if node in self._cluster_state.unconfirmed.names:
+                return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
+            if (self._observations.late_s(node) or 0.0) > _WARN_LATE_S and self._has_protected_pod(node):
+                return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
+        if node in presumed and node != self._parts.settings.node:
+            return f"the leader has just started, and has not heard {node} yet"
         return ""
+
+    def _has_protected_pod(self, node: str) -> bool:
+        if (catalog := self._parts.catalog) is None:
+            return False
+        return bool(catalog.list_placements(node)) or node in map(node_of, catalog.list_diskless_pods(with_dns=False))
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""

@@ -415,7 +415,7 @@ class Reporter:
             yield Finding(str(astray.kind), astray.text, severity, astray.resource, astray.node)
         for text in self.unusable:
             yield Finding("key-unusable", text)
-        yield from self._members_gone()
+        yield from self._node_monitor.list_findings()
         yield from self._kubelets()
         yield from self._held_fencing()
         for text in self._fences.device_troubles():
@@ -434,14 +434,6 @@ class Reporter:
         yield from self._others()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)
-
-    def _members_gone(self) -> Iterator[Finding]:
-        """Nodes that are online by the records alone: a new leader takes some seconds to judge them."""
-        for node in self._cluster.nodes:
-            is_member = self._cluster_state.membership(node) is MembershipState.MEMBER
-            if is_member and node not in self._observations.members:
-                text = f"the hamgrd of {node} is gone, and the node's state is not known yet"
-                yield Finding("member-gone", f"{text} (`hamgr events --node {node}`)", node=node)
 
     def _kubelets(self) -> Iterator[Finding]:
         """Kubelets that do not work, of nodes that are there."""

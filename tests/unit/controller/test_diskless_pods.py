@@ -227,3 +227,13 @@ def test_of_the_pods_in_kube_system_only_those_of_the_dns_service_are_replaced_a
     world.crash("n2")
     world.pass_time(12)
     assert world.deleted == [("shop-1", 30)] + [("dns", 30)] * replaces_dns
+
+
+@pytest.mark.parametrize(("node", "is_reported"), [("bare", True), ("n2", False)])
+def test_a_late_lease_is_reported_if_the_node_has_no_hamgrd_and_a_protected_pod(world, node, is_reported):
+    world.add_node("bare")
+    world.add_pod("shop", 2, node, READY)
+    world.pass_time()
+    world.silent["bare"] = world.time - 12
+    texts = [each.text for each in world.leader.node_monitor.list_findings()]
+    assert texts == ["no hamgrd runs on bare, and its kubelet is late in renewing its Lease"] * is_reported
