@@ -64,7 +64,7 @@ class NodeBars(Chore):
         return before != self.findings
 
     def _report_bars(self) -> tuple[Finding, ...]:
-        nodes = sorted(self._catalog.cache.list(NODE), key=name_of)
+        nodes = sorted(filter(find_sick_taint, self._catalog.cache.list(NODE)), key=name_of)
         return tuple(finding for node in nodes for finding in _report(node))
 
     def note_fence(self, record: FenceRecord) -> None:
