@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Generic, NamedTuple, TypeVar
 
-from hamgr.api.codes import YES, look_up
+from hamgr.api.codes import COMMITS_UNSYNCED, YES, look_up
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
 from hamgr.cluster.footprint import holds_disk
@@ -22,6 +22,7 @@ from hamgr.kube.install import advise_namespaces, advise_upgrade
 from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
+from hamgr.protection.commit_sync.check import SYNC_UNSEEN
 from hamgr.protection.replacement import report_destinations
 
 VOLUME_UNUSABLE = "volume-unusable"
@@ -190,6 +191,13 @@ ADMISSION = "admission, quota and Secrets"
 
 def run_checks(facts: Facts, checks: Iterable[Check[Facts]]) -> list[CheckResult]:
     return [check.report(facts) for check in checks if check.applies(facts)]
+
+
+def group_dry_runs(found: Sequence[Finding], skipped: str = "") -> list[CheckResult]:
+    """Return the results of the dry runs. They also read a database's settings, which get their own heading."""
+    of_commits = tuple(each for each in found if each.code in (COMMITS_UNSYNCED, SYNC_UNSEEN))
+    admission = CheckResult(ADMISSION, tuple(each for each in found if each not in of_commits), skipped)
+    return [admission, CheckResult("synced commits", of_commits)] if of_commits else [admission]
 
 
 def is_refusal(finding: Finding) -> bool:

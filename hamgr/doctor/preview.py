@@ -15,12 +15,12 @@ from hamgr.cluster.default_file import make_default_text
 from hamgr.clusterfile.load import load_yaml
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
 from hamgr.doctor.checks import (
-    ADMISSION,
     ATTACHER,
     POWER_FENCE,
     PROTECTED_CHECKS,
     fails_doctor,
     grade_results,
+    group_dry_runs,
     is_refusal,
     run_checks,
 )
@@ -126,7 +126,7 @@ class Preview:
         results = (
             *self._check_cluster(facts),
             *run_checks(facts, PROTECTED_CHECKS),
-            CheckResult(ADMISSION, self._rehearse(facts.protected)),
+            *group_dry_runs(self._rehearse(facts.protected)),
             report_unknowns(facts, facts.protected),
         )
         return grade_results(results, is_refusal)

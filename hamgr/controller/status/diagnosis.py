@@ -19,7 +19,6 @@ from hamgr.controller.status.collection import LeaderView
 from hamgr.doctor import needs
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
 from hamgr.doctor.checks import (
-    ADMISSION,
     CHECKS,
     CLUSTER_CHECKS,
     DAEMON_CHECKS,
@@ -29,6 +28,7 @@ from hamgr.doctor.checks import (
     SURVIVORS,
     fails_doctor,
     grade_results,
+    group_dry_runs,
     is_refusal,
     run_checks,
 )
@@ -172,4 +172,4 @@ def _add_dry_runs(results: Iterable[CheckResult], found: tuple[Finding, ...], sk
     rights = tuple(each for each in found if each.code == "rights-missing")
     others = tuple(each for each in found if each not in rights)
     merged = (replace(each, findings=(*each.findings, *rights)) if each.name == "rights" else each for each in results)
-    return [*merged, CheckResult(ADMISSION, others, "hamgrd lacks rights" if rights and not others else skipped)]
+    return [*merged, *group_dry_runs(others, "hamgrd lacks rights" if rights and not others else skipped)]

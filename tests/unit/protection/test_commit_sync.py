@@ -8,6 +8,7 @@ from fixtures.checked_world import CheckedWorld
 from fixtures.sick_world import SickWorld
 from hamgr_agents.durability import risks
 
+from hamgr.api.requests import CheckProtection
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.kube.objects import CONFIG_MAP, POD
@@ -213,6 +214,13 @@ def test_the_status_names_the_setting_under_each_leader_until_it_is_corrected(wo
     assert FLUSH in render_status(world.publish())
     world.kube.objects[CONFIG_MAP.path("conf", "default")] = {"data": {"a.cnf": SAFE_FILE}}
     assert FLUSH not in render_status(world.settle())
+
+
+def test_protect_shows_the_setting_under_its_own_heading(world, monkeypatch):
+    monkeypatch.setattr("hamgr.doctor.checks.check_etcd_members", lambda _config: ())
+    world.start().settle()
+    diagnosis = world.checkup.call_doctor().diagnose_workload(world.file, CheckProtection(world.name))
+    assert [each.name for each in diagnosis.checks if FLUSH in str(each.findings)] == ["synced commits"]
 
 
 def test_a_config_map_that_hamgrd_may_not_read_is_named_and_read_by_the_caller(world, monkeypatch):
