@@ -3,7 +3,7 @@
 # light: two or three pods that keep their state in the Kubernetes API, with no disk and no access to the host (docs/reference/light.md).
 # etcd: a pod on every node, and etcd. To change it later, first run `kubectl hamgr switch-profile`.
 profile: etcd
-# For profile light: the number of hamgrd pods, 2 to 10. 0: three, or two on two nodes and under `helm template`.
+# For profile light: the number of hamgrd pods, 2 to 10. 0: three, or two if Helm finds only two available nodes, and under `helm template`.
 replicas: 0
 # For profile light: how often an unchanged status is written to the store's Secret. The plugin of an earlier release needs 10s.
 # Empty: 60s in a new `helm install`. An upgrade keeps what is in force, and `helm template` gives 10s.

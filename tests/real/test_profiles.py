@@ -79,6 +79,7 @@ def test_a_crash_costs_about_the_same_in_both_profiles(tmp_path):
         clients = KeyValueClients(cluster, ["shop"])
         for number, profile in enumerate(("etcd", "etcd", "light", "light")):
             if profile != cluster.profile:
+                cluster.await_whole(1)  # the chart starts no hamgrd for a node that still has the fence's taint
                 switch(cluster, profile)
             cluster.await_whole(1)
             cluster.until(lambda: cluster.status().leader != node_of(cluster.find_user("data-shop")))
