@@ -172,4 +172,7 @@ def _add_dry_runs(results: Iterable[CheckResult], found: tuple[Finding, ...], sk
     rights = tuple(each for each in found if each.code == "rights-missing")
     others = tuple(each for each in found if each not in rights)
     merged = (replace(each, findings=(*each.findings, *rights)) if each.name == "rights" else each for each in results)
-    return [*merged, *group_dry_runs(others, "hamgrd lacks rights" if rights and not others else skipped)]
+    admission, *rest = group_dry_runs(others, skipped)
+    if rights and not admission.findings:
+        admission = replace(admission, skipped="hamgrd lacks rights")
+    return [*merged, admission, *rest]

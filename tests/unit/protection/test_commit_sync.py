@@ -9,8 +9,10 @@ from fixtures.sick_world import SickWorld
 from hamgr_agents.durability import risks
 
 from hamgr.api.requests import CheckProtection
+from hamgr.api.status import Finding
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline, render_status
+from hamgr.controller.status.diagnosis import _add_dry_runs
 from hamgr.kube.objects import CONFIG_MAP, POD
 from hamgr.protection.commit_sync.check import check_commit_sync
 
@@ -221,6 +223,11 @@ def test_protect_shows_the_setting_under_its_own_heading(world, monkeypatch):
     world.start().settle()
     diagnosis = world.checkup.call_doctor().diagnose_workload(world.file, CheckProtection(world.name))
     assert [each.name for each in diagnosis.checks if FLUSH in str(each.findings)] == ["synced commits"]
+
+
+def test_the_setting_does_not_hide_that_the_dry_runs_lacked_rights():
+    found = (Finding("rights-missing", "may not delete pods"), Finding("commits-unsynced", FLUSH))
+    assert [each.skipped for each in _add_dry_runs((), found)] == ["hamgrd lacks rights", ""]
 
 
 def test_a_config_map_that_hamgrd_may_not_read_is_named_and_read_by_the_caller(world, monkeypatch):
