@@ -51,7 +51,7 @@ class Message:
 
 def message_of(event: Event) -> Message | None:
     """What alerts tell of a recorded event; None: nobody is alerted of it."""
-    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP) or (event.code == WORKLOAD_STEP and event.data.get("unasked")):
+    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP) or (event.code == WORKLOAD_STEP and _shows_fault(event)):
         return _describe_workload(event)
     if event.code == PROTECTION:
         return Message(event, PROTECTION, {"rsc": event.resource, "desc": event.text, **event.data})
@@ -105,9 +105,13 @@ def _describe_workload(event: Event) -> Message:
     data: dict[str, object] = {"task": "monitor", "rc": int(Ocf.NOT_RUNNING)}
     if event.code == WORKLOAD_UP:
         data = {"task": "start" if event.node else "stop"}
-    elif event.data.get("observed") and not event.data.get("unasked"):
+    elif event.data.get("observed") and not _shows_fault(event):
         data = {"task": "stop"}
     return replace(_operation(replace(event, data=data)), event=event)
+
+
+def _shows_fault(event: Event) -> bool:
+    return bool(event.data.get("unasked") or event.data.get("start_killed"))
 
 
 def _attribute(event: Event) -> Message:

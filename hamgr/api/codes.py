@@ -14,6 +14,7 @@ ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
 COMMITS_UNSYNCED = "commits-unsynced"
+START_KILLED = "start-killed"
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +129,7 @@ _NO_OBSTACLES = {
     **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),
     **_declare(WARNING, YES, "resource-recovering resource-stopping resource-unpromoted restart-waits slow-start"),
     **_declare(WARNING, YES, "probe-timed-out waits workload-not-ready workload-released workload-unreachable"),
+    START_KILLED: Code(WARNING, YES, "Run `hamgr protect NAME --fix`"),
     # These pass within seconds, or another finding takes their place.
     **_declare(WARNING, YES, "fencing member-gone new-leader node-silent"),
     # A failover is slower, or moves a disk instead of promoting a replica.

@@ -125,6 +125,7 @@ class WorkloadStatus:
     failover: FailoverStatus | None = None  # None: none is on record
     has_write_probe: bool = False  # its liveness probe seems to write, which reveals a hung disk
     report_only: str = ""  # the setting that forbids a move from a sick node
+    starting_since: str | None = None  # of a server that runs and has not answered yet, as in a crash recovery
 
     @property
     def nodes(self) -> list[str]:

@@ -43,6 +43,8 @@ class Heard(Enum):
     """The host is there, and nobody listens."""
     SILENCE = "silence"
     """Nothing came back, or there is no way to the host."""
+    STARTING = "starting"
+    """A database has said that it takes no clients yet. A kubelet never does."""
 
 
 @dataclass(frozen=True, slots=True)

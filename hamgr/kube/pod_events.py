@@ -31,6 +31,13 @@ class PodEvent:
     def is_liveness_kill(self) -> bool:
         return self.reason == "Killing" and "failed liveness probe" in self.message
 
+    @property
+    def killing_probe(self) -> str:
+        """The probe for which the kubelet kills the container: "liveness", "startup", or "" for any other Event."""
+        if self.is_liveness_kill:
+            return "liveness"
+        return "startup" if self.reason == "Killing" and "failed startup probe" in self.message else ""
+
     def is_failure_of(self, probe: str) -> bool:
         """probe: "Liveness", "Readiness" or "Startup"."""
         return self.reason == "Unhealthy" and f"{probe} probe failed" in self.message

@@ -120,6 +120,12 @@ def is_probed(pod: Obj) -> bool:
     return any({"readinessProbe", "startupProbe"} & each.keys() for each in listed_in(pod["spec"], "containers"))
 
 
+def is_probed_over_network(pod: Obj) -> bool:
+    """Return whether the kubelet must connect to a server before the pod is Ready. A command may use a socket file."""
+    probes = (each.spec.get(kind) or {} for each in list_servers(pod) for kind in ("readinessProbe", "startupProbe"))
+    return any("tcpSocket" in probe for probe in probes)
+
+
 def find_port(pod: Obj, services: Iterable[Obj]) -> int | None:
     """Return the TCP port on which clients most likely reach the server. services: those of its namespace."""
 

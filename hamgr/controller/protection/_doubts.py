@@ -6,10 +6,11 @@ from collections.abc import Iterator
 
 from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._starts import has_served
 from hamgr.controller.protection.node_faults import may_be_cut_off
 from hamgr.controller.protection.probe_watch import is_about_ready_run
-from hamgr.controller.protection.sightings import Sightings
-from hamgr.kube.objects import Obj, name_of, uid_of
+from hamgr.controller.protection.sightings import Sightings, Unanswered
+from hamgr.kube.objects import Obj, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import node_of
 from hamgr.protection.workloads import Workload
@@ -22,20 +23,19 @@ def list_probe_events(sightings: Sightings, pod: Obj) -> list[PodEvent]:
 
 
 def report_doubts(parts: Parts, sightings: Sightings, workload: Workload, pod: Obj) -> Iterator[Finding]:
-    name, node, failure = workload.id, node_of(pod), sightings.unanswered.get(uid_of(pod))
+    name = workload.id
+    node = node_of(pod)
+    failure = sightings.unanswered.get(uid_of(pod))
     if failure is not None and parts.now() - failure.since >= DOUBT_S:
-        why = failure.excuse or f"nothing shows that node {node} is broken, and a firewall may block only hamgr"
-        text = (
-            f"{name} may be down: pod {name_of(pod)} no longer answers hamgr on port {failure.port}. hamgr does "
-            f"not move it, because {why}. If clients do not reach it either, move it with "
-            f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
-        )
+        text = f"{name} may be down: {_explain_silence(sightings, pod, failure)}"
         yield Finding("workload-unreachable", text, resource=name, node=node)
     if may_be_cut_off(parts, sightings, pod):
+        remedy = f"Repair the pod network of {node}"
+        if has_served(sightings, pod):
+            remedy = f"If clients do not reach it, run `kubectl drain {node} --ignore-daemonsets`"
         text = (
             f"{name} may be down: hamgr's own pod on {node} is unreachable, while one on a third node answers. hamgr "
-            f"does not move pod {name_of(pod)}, because it cannot test that pod. If clients do not reach it, "
-            f"run `kubectl drain {node} --ignore-daemonsets`"
+            f"does not move pod {name_of(pod)}, because it cannot test that pod. {remedy}"
         )
         yield Finding("workload-unreachable", text, resource=name, node=node)
     events = list_probe_events(sightings, pod)
@@ -45,3 +45,18 @@ def report_doubts(parts: Parts, sightings: Sightings, workload: Workload, pod: O
             "server's load and its disk"
         )
         yield Finding("probe-timed-out", text, resource=name, node=node)
+
+
+def _explain_silence(sightings: Sightings, pod: Obj, failure: Unanswered) -> str:
+    name = name_of(pod)
+    if not has_served(sightings, pod):
+        why = failure.excuse or "a firewall or a NetworkPolicy may block only hamgr"
+        return (
+            f"pod {name} has not answered hamgr on port {failure.port} since it started, and may be recovering. hamgr "
+            f"cannot tell, because {why}. Read `kubectl -n {namespace_of(pod)} logs {name} --all-containers`"
+        )
+    why = failure.excuse or f"nothing shows that node {node_of(pod)} is broken, and a firewall may block only hamgr"
+    return (
+        f"pod {name} no longer answers hamgr on port {failure.port}. hamgr does not move it, because {why}. If "
+        f"clients do not reach it either, move it with `hamgr fence {namespace_of(pod)}/{name}`"
+    )

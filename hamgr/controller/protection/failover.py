@@ -48,6 +48,7 @@ class Failover:
     stage_since: float = 0.0  # monotonic
     writers: Writers = field(default_factory=Writers)
     is_missed: bool = False  # its next pod was already Ready when the outage was found
+    was_seen_starting: bool = False  # this leader has found its next pod Ready, and the server not serving yet
 
     def __post_init__(self) -> None:
         self.phase_since = self.reason_since = self.charged_until = self.began

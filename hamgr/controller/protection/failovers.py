@@ -8,6 +8,7 @@ from math import inf
 
 import structlog
 
+from hamgr.api.codes import START_KILLED
 from hamgr.api.incident import text_of
 from hamgr.api.status import FailoverStatus, Finding
 from hamgr.controller.leader import Leader
@@ -137,7 +138,7 @@ class Failovers:
     def _observe_outages(self, holders: Holders) -> bool:
         """Open the outages on live nodes. Return whether the status has changed."""
         watch, has_begun = self._watch, False
-        before = watch.failed_pods, watch.findings
+        before = watch.failed_pods, watch.starts, watch.findings
         for found in watch.find_interruptions(holders.dead_nodes):
             name, node = found.workload.id, node_of(found.pod) if found.pod else ""
             new = Failover(name, node, set(found.claims), self._parts.now(), is_down=True, is_observed=True)
@@ -149,7 +150,7 @@ class Failovers:
             else:
                 self._open[name], has_begun = [*own, new], True
                 self._outages.record_interruption(new, found)
-        return has_begun or before != (watch.failed_pods, watch.findings)
+        return has_begun or before != (watch.failed_pods, watch.starts, watch.findings)
 
     def _is_covered(self, failover: Failover, holders: Holders) -> bool:
         """Return whether the outage is that of a running fence, a lost node, or another label on the same pod."""
@@ -182,6 +183,7 @@ class Failovers:
         if patient and has_run(patient) and not is_terminating(patient):  # and not a second pod that waits for its disk
             facts = replace(facts, pod=patient)
         subject = facts.pod or workload.obj
+        start = self._watch.starts.get(uid_of(subject))
         facts = replace(
             facts,
             holder=holders.describe(failover, placement) if placement else None,
@@ -190,6 +192,7 @@ class Failovers:
             trouble=self._mover.get_error(failover),
             symptoms=symptoms,
             why_down=self._watch.failed_pods.get(uid_of(subject), ""),
+            starting=start.text if start else "",
         )
         step = choose_step(facts)
         if step.fence is Fence.SICK and step.fault and live:  # these two facts are costly
@@ -222,6 +225,8 @@ class Failovers:
         failover.is_planned &= not has_gone_wrong
         if failover.is_down:
             self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong)
+            if killed := _report_killed_start(failover):
+                self._journal.record_killed_start(failover, workload, killed.text)
             self._journal.save(failover)
 
     def _end(self, failover: Failover) -> None:
@@ -247,6 +252,8 @@ class Failovers:
             observed={name: [observe(each) for each in own if each.is_observed] for name, own in down.items()},
             failed_pods=self._parts.unserving.failed_pods,
             doubts=tuple(each for each in self._watch.findings if not down.get(each.resource)),
+            starts=self._watch.starts,
+            killed_starts=tuple(filter(None, map(_report_killed_start, self._list_open()))),
         )
 
 
@@ -255,3 +262,14 @@ def _report_contest(failover: Failover) -> Finding | None:
     if failover.is_down and failover.step.phase is Phase.WAITING and isinstance(target, Protected) and target.contested:
         return report_contest(failover.workload, node, target.contested)
     return None
+
+
+def _report_killed_start(failover: Failover) -> Finding | None:
+    fault = failover.step.fault
+    if not (failover.is_down and fault and fault.probe):
+        return None
+    remedy = f"To give a start an hour, run `hamgr protect {failover.workload} --fix`"
+    if failover.workload.split("/")[1] not in ("deployment", "statefulset"):  # an operator owns the pod's template
+        remedy = "Give the container a startup probe whose failureThreshold allows an hour"
+    text = f"{failover.workload} cannot finish its start: {fault.text}, so a crash recovery begins again. {remedy}"
+    return Finding(START_KILLED, text, resource=failover.workload, node=failover.node)

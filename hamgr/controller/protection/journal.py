@@ -8,7 +8,7 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
-from hamgr.api.codes import COMMITS_UNSYNCED
+from hamgr.api.codes import COMMITS_UNSYNCED, START_KILLED
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
@@ -82,16 +82,20 @@ class Journal:
         failover.told |= {key, str(step.phase)}
         failover.told_at, text = now, f"failover of {failover.workload}, {step.phase}: {step.reason}"
         text = f"{failover.workload} is still down: {step.reason}" if failover.is_observed else text
-        data: dict[str, Any] = {"phase": str(step.phase), "owner": str(step.owner), "reason": step.reason}
-        data |= {"source": failover.source, "spent": dict(failover.spent)} | (
-            {"unasked": True} if has_gone_wrong else {}
-        )
-        self._emit(
-            WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", node=failover.source, **data
-        )
+        data = _describe_step(failover) | ({"unasked": True} if has_gone_wrong else {})
+        self._emit(WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", **data)
         if is_warning:
             kind = "FailingOver" if is_move else "NotServing" if failover.is_observed else "FailoverDelayed"
             self._publish(workload, Note(kind, text))
+
+    def record_killed_start(self, failover: Failover, workload: Workload, text: str) -> None:
+        """Alert people once in an outage, because it will not end without them."""
+        if START_KILLED in failover.told:
+            return
+        failover.told.add(START_KILLED)
+        failover.told_at = self._parts.now()
+        self._emit(WORKLOAD_STEP, text, failover, level="error", start_killed=True, **_describe_step(failover))
+        self._publish(workload, Note("StartKilled", text))
 
     def record_up(self, failover: Failover, workload: Workload | None, node: str, **end: Any) -> None:
         """node: where it serves; empty if it is not wanted any more."""
@@ -129,6 +133,18 @@ class Journal:
 
     def _publish(self, workload: Workload, note: Note) -> None:
         self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})
+
+
+def _describe_step(failover: Failover) -> dict[str, Any]:
+    step = failover.step
+    return {
+        "node": failover.source,
+        "phase": str(step.phase),
+        "owner": str(step.owner),
+        "reason": step.reason,
+        "source": failover.source,
+        "spent": dict(failover.spent),
+    }
 
 
 def _name_record(failover: Failover) -> str:

@@ -83,6 +83,8 @@ class Moves:
         pod = max(placement.users, key=lambda each: (has_run(each), is_terminating(each)), default=None)
         attachments, moves = self._list_attachments(placement, placement.claims), self._list_moves(failover, records)
         failure = self._sightings.unanswered.get(uid_of(pod)) if pod else None
+        if failure and failure.has_spoken:  # "starting up" forbids a move, like any other answer
+            failure = None
         down_since = min(failover.began, failure.since) if failure else failover.began
         node_fault = find_node_fault(parts, self._sightings, node, down_since)
         runs = pod and (uid_of(pod), is_terminating(pod), [each.running_since is None for each in list_servers(pod)])
@@ -117,14 +119,16 @@ class Moves:
         left = [each for each in trials if each.target.node != seen.node]
         crashed_on = [each.target.node for each in trials if _read_cause(each) in (Cause.UNKNOWN, Cause.MOUNT)]
         restarts = service.restarts if service else 0 if seen.node in crashed_on else None  # it got the same mount
-        is_excused = seen.unanswered is None and uid_of(pod) in sightings.unanswered
+        failure = sightings.unanswered.get(uid_of(pod))
+        can_reach = name_server(pod) in sightings.reached and not (failure and failure.excuse)
+        has_spoken = failure is not None and failure.has_spoken
         has_port = bool(address_of(pod)) and pod["status"].get("phase") == "Running"
         return replace(
             seen,
             events=self._reports.list_events(pod),
             crashes=None if restarts is None else count_restarts(pod) - restarts,
             moved_from=next((node for node in crashed_on if node != seen.node), ""),
-            is_dialed=has_port and name_server(pod) in sightings.reached and not is_excused,
+            is_dialed=has_port and (can_reach or has_spoken),
             answered_at=sightings.answered_at.get(uid_of(pod), 0.0),
             failed_starts={str(each.reason.data.get("step")): each.target.node for each in left},
         )
@@ -174,7 +178,8 @@ class Moves:
         """Return why the workload must not be moved now, or "". others: all open failovers."""
         options = self._parts.cluster.options()
         if why := next(filter(None, (explain_report_only(each, options) for each in placement.workloads)), ""):
-            return f"{why}{_offer_fence(placement)}"
+            is_starting = any(uid_of(pod) in self._watch.starts for pod in placement.pods)
+            return why if is_starting else f"{why}{_offer_fence(placement)}"
         if fault.cause is not Cause.NO_UNMOUNT_AFTER_STOP and (
             why := self._explain_wide_fault(failover, placement.node, fault, others)
             or self._explain_limit(failover, holders.records)

@@ -81,6 +81,7 @@ class Outages:
         ready = [pod for pod in pods if is_serving(pod, holders.dead_nodes, fenced)]
         own_pods = (pod for pod in ready if failover.is_down and not failover.claims.isdisjoint(claims_of(pod)))
         failover.unserving = frozenset(uid_of(pod) for pod in own_pods if not self._watch.is_back(pod))
+        failover.was_seen_starting |= not failover.unserving.isdisjoint(self._watch.starts)
         serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)
         users = {claim: pod for pod in serving for claim in (NO_CLAIM, *claims_of(pod))}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
@@ -126,11 +127,12 @@ class Outages:
         sightings = self._watch.sightings
         if failures := [failure.since for pod in pods if (failure := sightings.unanswered.get(uid_of(pod)))]:
             return {"probed": False, "unanswered_since": max(failures)}
-        has_answered = all(sightings.has_reached_run(pod) for pod in pods if name_server(pod) in sightings.reached)
+        unreached = [pod for pod in pods if not sightings.has_reached_run(pod)]
+        certainly_serve = all(is_probed(pod) and name_server(pod) not in sightings.reached for pod in unreached)
         ready_at = max(Run.of(pod).ready_at for pod in pods)  # Kubernetes rounds down to whole seconds
         was_unseen = (1 if failover.is_missed else failover.began) < ready_at + 1 < self._leads_since
-        end: dict[str, Any] = {"probed": has_answered and all(map(is_probed, pods))}
-        if was_unseen:
+        end: dict[str, Any] = {"probed": certainly_serve}
+        if was_unseen and not failover.was_seen_starting:
             end["until"] = ready_at
         elif ready_at < failover.began < self._leads_since and self._parts.now() - self._leads_since < _TAKEOVER_S:
             end["seen_down_at"] = failover.began  # a pod that stayed Ready may have been back before this leader came

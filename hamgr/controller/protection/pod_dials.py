@@ -28,7 +28,7 @@ from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.servers import find_port, is_probed
+from hamgr.protection.servers import find_port, is_probed, is_probed_over_network
 from hamgr.protection.workloads import Workload
 from hamgr.store.errors import Unreadable
 from hamgr.store.shared import StoredRecord
@@ -38,6 +38,7 @@ _IDLE_S, _BUSY_S = 2.0, 0.5
 _RARELY_S = 3600.0
 _SUSPECTED_S, _MANY, _STILL_SUSPECTED_S = 10.0, 30, 60.0  # between accepted connections, before and after so many
 _RETRY_SHARE, _LONGEST_RETRY_S = 0.1, 5.0  # the pause after a failure grows with the failure's age
+_STARTING_RETRY_S = 1.0  # the longest such pause during a start, whose end is the end of an outage
 _NEVER_REACHED_S = 300.0  # the longest such pause for a port that has never answered
 _SHORTLY_S = 15.0
 _POLICIES_LAST_S = 5.0
@@ -58,9 +59,8 @@ class _Target:
     accepted: int = 0  # connections since its last quiet hour
     failing_since: float | None = None
     failure: Unanswered | None = None
-    is_unexplained: bool = (
-        False  # it has failed for so long on a sound node that no later fault of the node is the cause
-    )
+    # It has failed for so long on a sound node that no later fault of the node is the cause.
+    is_unexplained: bool = False
 
 
 class PodDials(Chore):
@@ -86,6 +86,8 @@ class PodDials(Chore):
         self._targets: dict[str, _Target] = {}  # by pod UID
         self._policies: dict[str, tuple[float, list[Obj] | None]] = {}  # by namespace; None: they may not be read
         self._ailing = Memo[set[str]]()
+        self._admitted: set[str] = set()  # the servers that have last answered this daemon from another node
+        sightings.is_recalled = False
 
     def run_once(self) -> None:
         self.pause_s = _IDLE_S
@@ -94,6 +96,8 @@ class PodDials(Chore):
         if self._stored is None:
             self._stored = self._load()
             self._reached = dict(self._stored)
+            self._sightings.reached = dict(self._stored)
+            self._sightings.is_recalled = True
         self._follow_pods()
         suspected = {node for node, works in self._sightings.pod_networks.items() if not works}
         suspected |= self._parts.observations.list_unheard()
@@ -141,6 +145,7 @@ class PodDials(Chore):
             kept = {f"{each.namespace}/{claim}" for each in workloads for claim in each.list_disks(self._catalog.cache)}
             kept.update(name_server(each.pod) for each in self._targets.values())
             self._reached = {name: each for name, each in self._reached.items() if name in kept}
+            self._admitted &= kept
 
     def _connect(self, suspected_nodes: Collection[str]) -> None:
         now, sightings = self._parts.now(), self._sightings
@@ -188,33 +193,75 @@ class PodDials(Chore):
         is_suspected: bool,
     ) -> None:
         name = name_server(target.pod)
-        digest = fingerprint([each["spec"] for each in policies])[:8] if policies else ""
         target.accepted = target.accepted + (heard is Heard.ANSWER) if began - target.dialed_at < _RARELY_S else 0
         target.dialed_at = began
         if heard is Heard.ANSWER:
-            self._reached[name] = Reached(port, target.run, digest)
-            target.answered_at, target.due_at = began, began + _RARELY_S
-            target.failing_since = target.failure = None
+            self._note_service(target, port, policies)
             return
         target.is_unexplained &= target.failing_since is not None
         target.failing_since = since = target.failing_since or began
-        excuse = "hamgrd could not open a socket" if heard is None else ""
-        if policies is None:
-            excuse = "hamgrd may not list the NetworkPolicies that could be the cause"
-        elif policies and name in self._reached and self._reached[name].policies != digest:
-            excuse = f"NetworkPolicy {some_of(list(map(name_of, policies)))} is new or has changed"
-        elif is_ready(target.pod) and not is_suspected and began - since > _UNEXPLAINED_S:
-            target.is_unexplained = True
-        excuse = excuse or (_UNEXPLAINED if target.is_unexplained else "")
-        if excuse and began - since > _EXCUSED_S and (excuse != _UNEXPLAINED or policies or is_probed(target.pod)):
+        failed_s = began - since
+        node = node_of(target.pod)
+        if heard is Heard.STARTING:
+            target.answered_at = began
+            target.failure = Unanswered(port, since, True, node=node, is_starting=True, has_spoken=True)
+            target.due_at = began + min(failed_s * _RETRY_SHARE, _STARTING_RETRY_S)
+            return
+
+        excuse = self._find_excuse(target, heard, policies, is_suspected)
+        # Without a probe or a policy, nothing suggests that the server works for others.
+        may_serve_others = excuse != _UNEXPLAINED or bool(policies) or is_probed(target.pod)
+        is_given_up = bool(excuse) and failed_s > _EXCUSED_S and may_serve_others
+        was_starting = target.failure is not None and target.failure.is_starting
+        if is_given_up and not was_starting:  # an outage first has to learn that its server has never answered
             self._reached.pop(name, None)
-        if name in self._reached:
-            answered_at = target.answered_at if since - target.answered_at < _SHORTLY_S else None
-            target.failure = Unanswered(port, since, heard is Heard.REFUSAL, answered_at, excuse, node_of(target.pod))
-            target.due_at = began + min((began - since) * _RETRY_SHARE, _LONGEST_RETRY_S)
-        else:
+        if name not in self._reached:
             share = _RETRY_SHARE if heard is Heard.REFUSAL else 1.0  # a refusal costs no time
-            target.failure, target.due_at = None, began + min((began - since) * share, _NEVER_REACHED_S)
+            target.failure = None
+            target.due_at = began + min(failed_s * share, _NEVER_REACHED_S)
+            return
+
+        # A server may open its port a while before it greets, so a start that was seen lasts through a silence.
+        is_starting = was_starting or (heard is Heard.REFUSAL and self._is_refusal_from_start(target, policies))
+        is_starting &= excuse in ("", _UNEXPLAINED) and not is_given_up
+        answered_at = target.answered_at if 0 <= since - target.answered_at < _SHORTLY_S else None
+        target.failure = Unanswered(port, since, heard is Heard.REFUSAL, answered_at, excuse, node, is_starting)
+        target.due_at = began + min(failed_s * _RETRY_SHARE, _STARTING_RETRY_S if is_starting else _LONGEST_RETRY_S)
+
+    def _note_service(self, target: _Target, port: int, policies: list[Obj] | None) -> None:
+        name = name_server(target.pod)
+        self._reached[name] = Reached(port, target.run, _digest(policies))
+        if node_of(target.pod) == self._parts.settings.node:  # every policy admits the pod's own node
+            self._admitted.discard(name)
+        else:
+            self._admitted.add(name)
+        target.answered_at = target.dialed_at
+        target.due_at = target.dialed_at + _RARELY_S
+        target.failing_since = target.failure = None
+
+    def _find_excuse(self, target: _Target, heard: Heard | None, policies: list[Obj] | None, is_suspected: bool) -> str:
+        """Return why a failed connection proves no fault of the node, or ""."""
+        reached = self._reached.get(name_server(target.pod))
+        if policies is None:
+            return "hamgrd may not list the NetworkPolicies that could be the cause"
+        if policies and reached and reached.policies != _digest(policies):
+            return f"NetworkPolicy {some_of(list(map(name_of, policies)))} is new or has changed"
+        failed_s = target.dialed_at - (target.failing_since or target.dialed_at)
+        if is_ready(target.pod) and not is_suspected and failed_s > _UNEXPLAINED_S:
+            target.is_unexplained = True
+        if heard is None:
+            return "hamgrd could not open a socket"
+        return _UNEXPLAINED if target.is_unexplained else ""
+
+    def _is_refusal_from_start(self, target: _Target, policies: list[Obj] | None) -> bool:
+        """Return whether a server that has answered in an earlier run has not opened its port in this one."""
+        name = name_server(target.pod)
+        if self._reached[name].run == target.run:
+            return False
+        if is_ready(target.pod) and is_probed_over_network(target.pod):  # the port is open for the kubelet
+            return False
+        # A policy may reject like a closed port, and need not treat every leader alike.
+        return not policies or name in self._admitted
 
     def _list_policies(self, pod: Obj) -> list[Obj] | None:
         """Return the NetworkPolicies that limit who reaches the pod, or None without the right. Raises KubeError."""
@@ -241,6 +288,10 @@ class PodDials(Chore):
             "stops accepting connections. Upgrade the chart, or apply config/rbac.yaml of this version"
         )
         self.notices = (Finding("network-policies-unseen", text),) if closed else ()
+
+
+def _digest(policies: list[Obj] | None) -> str:
+    return fingerprint([each["spec"] for each in policies])[:8] if policies else ""
 
 
 def _limits_ingress(policy: Obj, pod: Obj) -> bool:

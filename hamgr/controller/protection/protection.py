@@ -122,9 +122,8 @@ class Protection:
     ) -> StatusDoc:
         outages = (finding for each in workloads for finding in view.list_findings(each, self._catalog.cache))
         protected = tuple(self._summarize(each, view, options) for each in workloads)
-        return replace(
-            doc, protected=protected, findings=(*found, *outages, *view.contests, *view.doubts, *doc.findings)
-        )
+        findings = (*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings)
+        return replace(doc, protected=protected, findings=findings)
 
     def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
         return WorkloadStatus(
@@ -136,6 +135,7 @@ class Protection:
             failover=view.describe(workload.id),
             has_write_probe=workload.has_write_probe,
             report_only=explain_report_only(workload, options),
+            starting_since=view.describe_start(workload),
         )
 
     def _report_taints(self) -> Iterator[Finding]:

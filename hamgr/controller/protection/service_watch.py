@@ -12,6 +12,7 @@ from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._doubts import DOUBT_S, list_probe_events, report_doubts
 from hamgr.controller.protection._last_servers import LastServers, Run
+from hamgr.controller.protection._starts import Start, find_start
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.failover import NO_CLAIM
 from hamgr.controller.protection.node_faults import find_node_fault, may_be_cut_off
@@ -91,6 +92,7 @@ class ServiceWatch:
         self._undialed_at: dict[str, float] = {}  # by run
         self._cut_off: dict[str, str] = {}  # the runs that fell silent on a broken node and still are, by pod UID
         self.failed_pods: dict[str, str] = {}  # why each of these Ready pods does not serve, by UID
+        self.starts: dict[str, Start] = {}  # by pod UID
         self.findings: list[Finding] = []
 
     def find_service(self, workload: str, pod: Obj) -> Service | None:
@@ -147,7 +149,8 @@ class ServiceWatch:
             return bool(failure.excuse) or not (was_down or (now - failure.since < DOUBT_S and not is_probed(pod)))
         if now - sightings.inherited.get(uid, -inf) < _FIRST_LOOK_S:
             return False
-        if name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
+        is_never_reached = sightings.is_recalled and name_server(pod) not in sightings.reached
+        if is_never_reached or sightings.has_reached_run(pod):
             return True
         if (run := name_run(pod)) not in self._undialed_at:
             self._undialed_at[run] = now
@@ -183,6 +186,7 @@ class ServiceWatch:
         elif not self._troubled:
             return []
         self.failed_pods, self.findings, before, self._unserved_at = {}, [], self._unserved_at, {}
+        self.starts = {}
         found: list[Interruption] = []
         for workload in self._troubled:
             try:
@@ -215,6 +219,9 @@ class ServiceWatch:
             for claim, run, pod in self._last_servers.restore(workload):
                 restored[claim] = Service(pod, None, run.restarts, run=run)
         now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), workload.list_server_pods()
+        for pod in pods:
+            if node_of(pod) not in dead_nodes and (start := find_start(self.sightings, pod, now)):
+                self.starts[uid_of(pod)] = start
         for pod in (pod for pod in pods if is_serving(pod, dead_nodes)):
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
@@ -345,10 +352,12 @@ class ServiceWatch:
         return next((each for each in events if each.is_liveness_kill and each.last_at >= since), None)
 
     def _explain_failure(self, pod: Obj) -> str:
-        """Return why a Ready pod does not serve, or "". A failed connection counts only on a broken node."""
+        """Return why a Ready pod does not serve, or "". A failed dial counts only in a start, or on a broken node."""
         if uid_of(pod) in self.sightings.probe_events and (kill := self._find_kill(pod)):
             return f"container {kill.container} of pod {name_of(pod)} has failed its liveness probe"
         failure = self.sightings.unanswered.get(uid_of(pod))
+        if failure and failure.is_starting:
+            return f"pod {name_of(pod)} takes no clients on port {failure.port} yet"
         if (
             not failure
             or failure.excuse

@@ -25,6 +25,8 @@ class Unanswered:
     """Connections to a port that worked before are failing. Times are seconds since the epoch.
 
     answered_at: when the pod last answered, if that was shortly before. excuse: why the failure proves nothing.
+    is_starting: the server itself takes no clients yet, so that no firewall is to blame.
+    has_spoken: it has said so, as PostgreSQL does. That shows that its node works, like any answer.
     """
 
     port: int
@@ -33,6 +35,8 @@ class Unanswered:
     answered_at: float | None = None
     excuse: str = ""
     node: str = ""
+    is_starting: bool = False
+    has_spoken: bool = False
 
 
 @dataclass(slots=True)
@@ -44,6 +48,7 @@ class Sightings:
     pod_networks: whether each suspected node's pod network works. A node is missing if hamgr cannot tell.
     answered_at: when each pod that this leader has dialed last answered. asked: pods that are about to be moved.
     inherited: the UIDs of Ready pods that the last leader had found down, with the time at which this one learned it.
+    is_recalled: this leader has read which servers its predecessors reached.
     """
 
     reached: Mapping[str, Reached] = field(default_factory=dict)
@@ -53,6 +58,7 @@ class Sightings:
     inherited: Mapping[str, float] = field(default_factory=dict)
     answered_at: Mapping[str, float] = field(default_factory=dict)
     asked: frozenset[str] = frozenset()
+    is_recalled: bool = True
 
     def has_reached_run(self, pod: Obj) -> bool:
         """Return whether the server has accepted a connection since it last started."""

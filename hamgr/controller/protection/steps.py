@@ -109,6 +109,7 @@ class Facts:
     may_attach: the pod's node has no stale mount, and no other node has a pod that wants the disks.
     unchanged_s: for how long the reason of the last step has been the same. trouble: why hamgr's last request failed.
     why_down: why its pod does not serve although it is Ready. move_hold: why it must not leave a live node now.
+    starting: for how long its server has been starting, as a sentence; "" if it has served or does not run.
     """
 
     is_down: bool
@@ -124,6 +125,7 @@ class Facts:
     symptoms: Symptoms | None = None
     why_down: str = ""
     move_hold: str = ""
+    starting: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,7 +245,7 @@ def _move_disks(facts: Facts, node: str) -> Step | None:
 def _await_start(facts: Facts, pod: Obj) -> Step:
     judged, report = judge_pod(pod), facts.report
     awaited = "it has not accepted a connection" if facts.symptoms else f"its node {node_of(pod)} is not back"
-    why = judged.why or facts.why_down or f"pod {name_of(pod)} is ready, but {awaited} yet"
+    why = facts.starting or judged.why or facts.why_down or f"pod {name_of(pod)} is ready, but {awaited} yet"
     is_trouble = judged.state in (PodState.BLOCKED, PodState.CRASHING) or judged.restarts > 0
     if (report.is_warning and not is_trouble and judged.why) or report.reason == "Pulling":
         why = _join(why, report.message)

@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from math import inf
 
 from hamgr.controller.protection.sightings import Unanswered
 from hamgr.kube.host import DiskView
@@ -32,6 +33,7 @@ UNMOUNT_AFTER_STOP_S = 15.0  # a kubelet reports its mounts every 10 s
 CRASHES = 2  # failed restarts that make a crash loop
 
 _LONGEST_MOUNT_RETRY_S, _SANDBOX_RETRY_S = 125.0, 20.0
+_RESTART_S = 3.0  # by which the next run of a server may precede the news that the last one has ended
 _RECALL_S = 5.0  # by then a new leader has read which pods the last one reached
 _EARLY_EVIDENCE_S = 120.0  # probes fail for a while before the outage shows
 _ENDED_BY_KUBELET = (0, 137, 143)
@@ -61,6 +63,7 @@ class Fault:
     """is_due: it justifies a move now. awaits_dial: it will, once a connection to the server has failed.
 
     is_unready: the node's kubelet itself reports it. step: what a new pod could not get.
+    probe: the one that has killed a start, "liveness" or "startup".
     """
 
     cause: Cause
@@ -69,6 +72,7 @@ class Fault:
     awaits_dial: bool = False
     is_unready: bool = False
     step: str = ""
+    probe: str = ""
 
     @property
     def can_stop_pod(self) -> bool:
@@ -133,6 +137,7 @@ def _find_fault(seen: Symptoms) -> Fault | None:
         _check_capacity(seen, servers),
         _check_start(seen, pod),
         _check_configuration(pod),
+        None if kill and kill.is_due else _check_killed_start(seen, servers),
         None if kill else _check_overload(seen, servers),
         _check_crash_loop(seen, pod, servers),
     )
@@ -258,6 +263,22 @@ def _check_configuration(pod: Obj) -> Fault | None:
     error = find_runtime_error(pod)
     if _BAD_COMMAND.search(error) if error else judge_pod(pod).state is PodState.BLOCKED:
         return Fault(Cause.WORKLOAD, "its image or configuration is wrong. Correct the pod template")
+    return None
+
+
+def _check_killed_start(seen: Symptoms, servers: list[Server]) -> Fault | None:
+    """A probe that ends a crash recovery would do the same on every node, and the recovery begins again each time."""
+    if any(each.read_only for each in seen.disks):  # no start can succeed there, however long it may take
+        return None
+    for server in servers:
+        runs = (server.running_since or 0.0, parse_time(server.last_exit.get("startedAt")))
+        # No run that began in this outage has served. If the pod has never served, that holds for all of its runs.
+        own_runs = [at for at in runs if at >= seen.down_since - _RESTART_S]
+        first_run = 0.0 if seen.crashes is None else min(own_runs, default=inf)
+        for event in seen.events:
+            if event.container == server.name and event.killing_probe and event.last_at > first_run:
+                text = f"the {event.killing_probe} probe of container {server.name} has killed it before it answered"
+                return Fault(Cause.WORKLOAD, text, probe=event.killing_probe)
     return None
 
 

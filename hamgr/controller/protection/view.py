@@ -6,11 +6,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from hamgr.api.incident import text_of
 from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus, Finding
+from hamgr.controller.protection._starts import Start
 from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import Obj, is_terminating
+from hamgr.kube.objects import Obj, is_terminating, uid_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection._serving import is_serving as is_serving
 from hamgr.protection.workloads import Workload
@@ -31,6 +33,7 @@ class FailoverView:
 
     contests: of the failovers that wait because several pods could take a disk.
     failed_pods: the UIDs of Ready pods that do not serve. doubts: about pods that may not serve.
+    starts: the servers that have not served yet, by pod UID. killed_starts: about probes that have ended one.
     """
 
     dead_nodes: frozenset[str]
@@ -40,9 +43,16 @@ class FailoverView:
     observed: Mapping[str, Sequence[ObservedOutage]] = field(default_factory=dict)
     failed_pods: frozenset[str] = frozenset()
     doubts: Sequence[Finding] = ()
+    starts: Mapping[str, Start] = field(default_factory=dict)
+    killed_starts: Sequence[Finding] = ()
 
     def is_serving(self, pod: Obj) -> bool:
         return is_serving(pod, self.dead_nodes, self.failed_pods)
+
+    def describe_start(self, workload: Workload) -> str | None:
+        """Return since when one of its servers has been starting."""
+        times = [self.starts[uid_of(pod)].since for pod in workload.pods if uid_of(pod) in self.starts]
+        return text_of(min(times)) if times else None
 
     def describe(self, workload: str) -> FailoverStatus | None:
         last, running = self.last.get(workload), [state for _, state in self.running.get(workload, ())]
@@ -72,6 +82,8 @@ class FailoverView:
             others = (pod for pod in workload.pods if not (self.is_serving(pod) or is_terminating(pod)))
             pod = find_next_pod(workload, claims) if claims else next(others, None)
             pod = None if pod is None or self.is_serving(pod) else pod
-            why = choose_step(Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload))).reason
+            start = self.starts.get(uid_of(pod)) if pod else None
+            facts = Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload))
+            why = start.text if start else choose_step(facts).reason
             text = f"{name} has {serving} of {workload.replicas} pods ready: {why}"
             yield Finding("workload-not-ready", text, resource=name)

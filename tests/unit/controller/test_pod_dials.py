@@ -1,79 +1,12 @@
 """When the leader connects to protected pods, and what it concludes about them and their nodes."""
 
-from types import SimpleNamespace
-
 import pytest
-from fixtures.sick_world import SickWorld
-from hamgr_sandbox.plain_workloads import PORT
+from fixtures.dialing_world import POLICY, DialingWorld
 
 from hamgr.api.incident import text_of
-from hamgr.controller.protection.node_bars import BAR_S, NodeBars
-from hamgr.controller.protection.pod_dials import PodDials
-from hamgr.controller.protection.pod_networks import PodNetworks
-from hamgr.controller.protection.probe_watch import ProbeWatch
-from hamgr.controller.protection.sightings import Sightings
-from hamgr.kube.errors import Forbidden
-from hamgr.kube.kubelets import Heard
+from hamgr.controller.protection.node_bars import BAR_S
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC
-from hamgr.kube.pods import node_of
-from hamgr.kube.sick_taint import find_sick_taint
 from hamgr.protection.workloads import PROTECTED
-
-POLICY = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
-
-
-class DialingWorld(SickWorld):
-    """The leader is on n1. Each node has a pod of hamgrd. unreachable: names of pods. listed: None is forbidden."""
-
-    def __init__(self):
-        self.stored, self.connections, self.unreachable, self.hamgrd_suffix = {}, 0, set(), ""
-        self.listed = {"networkpolicies": [], "events": []}
-        super().__init__()
-
-    def lead(self):
-        self.sightings = Sightings()
-        super().lead()
-        kube = SimpleNamespace(list=self._list, patch_merge=self._patch_node)
-        record = SimpleNamespace(read=lambda: self.stored, update=lambda change: setattr(self, "stored", change({})))
-        self.parts.observations.list_unheard = self._list_unheard
-        self.parts.observations.is_heard_by_peers = lambda node: node not in self._list_unheard()
-        self.dials = PodDials(self.parts, kube, self.catalog, record, self.sightings, self._dial)
-        self.networks = PodNetworks(self.parts, kube, self.kube, self.sightings, self._dial)
-        self.bars = NodeBars(self.parts, kube, self.catalog, self.sightings, lambda _node: "")
-        self.probes = ProbeWatch(self.parts, kube, self.catalog, self.sightings)
-
-    def advance(self, seconds=0.2):
-        super().advance(seconds)
-        self.bars.advance(self.failovers.acquitted_nodes)
-        for chore in (self.dials, self.networks, self.bars, self.probes):
-            chore.run_once()
-
-    def _list_unheard(self):
-        return {each.removeprefix("hamgrd-") for each in self.unreachable if each.startswith("hamgrd-")}
-
-    def _dial(self, address, port):
-        if address.removeprefix("address-of-") in self.unreachable:
-            return Heard.SILENCE
-        self.connections += port == PORT
-        return Heard.ANSWER if port == PORT else Heard.REFUSAL
-
-    def _list(self, path, field_selector=""):
-        if (plural := path.rpartition("/")[2]) != "pods":
-            if self.listed[plural] is None:
-                raise Forbidden(403, "Forbidden", "no right")
-            return SimpleNamespace(items=list(self.listed[plural]))
-        node = field_selector.partition("=")[2]
-        status = {"phase": "Running", "podIP": f"address-of-hamgrd-{node}{self.hamgrd_suffix}"}
-        hamgrd = {"metadata": {"labels": {"app.kubernetes.io/component": "hamgrd"}}, "spec": {}, "status": status}
-        return SimpleNamespace(items=[hamgrd, *(pod for pod in self.kube.list(POD) if node_of(pod) == node)])
-
-    def _patch_node(self, path, patch):
-        taints = [each | {"timeAdded": text_of(self.time)} for each in patch["spec"]["taints"]]
-        self.kube.change(NODE, path.rpartition("/")[2], spec={"taints": taints})
-
-    def read_bar(self, node="n3"):
-        taint = find_sick_taint(self.kube.find(NODE, node))
-        return taint and f"{taint['value']}:{taint['effect']}"
 
 
 @pytest.fixture
