@@ -85,6 +85,14 @@ def find(sandbox_id: str, node: str = "*") -> list[Path]:
     return [Path(group) for tree in trees for group, _, _ in os.walk(tree, topdown=False)]
 
 
+def find_io_groups(sandbox_id: str) -> list[Path]:
+    """Return the cgroups of all nodes in which I/O can be limited."""
+    is_v2 = (_ROOT / "cgroup.procs").exists()
+    hierarchy, limit_file = (_ROOT, "io.max") if is_v2 else (_ROOT / "blkio", "blkio.throttle.read_iops_device")
+    trees = hierarchy.glob(tree_name(sandbox_id, "*"))
+    return [Path(group) for tree in trees for group, _, files in os.walk(tree) if limit_file in files]
+
+
 def _list_hierarchies() -> set[Path]:
     if (_ROOT / "cgroup.procs").exists():
         return {_ROOT}
