@@ -21,6 +21,7 @@ class Since:
     _lately: dict[str, tuple[str, float]] = field(default_factory=dict)
     _goals: dict[str, deque[tuple[str, float]]] = field(default_factory=dict)
     _guard: threading.Lock = field(default_factory=threading.Lock)
+    _counts: dict[str, deque[tuple[int, float]]] = field(default_factory=dict)
 
     def lately(self, what: str, found: str, within_s: float) -> str:
         """What is found now, or else was last within that time; empty: nothing."""
@@ -41,6 +42,21 @@ class Since:
             while goals and has_reached(goals[0][0]):
                 goals.popleft()
             return now - goals[0][1] if goals else 0.0
+
+    def measure_rate(self, what: str, count: int, *, least_s: float, most_s: float) -> float | None:
+        """Note a growing count, and return its growth a second over the last `most_s`.
+
+        None: it has not been noted for `least_s` yet.
+        """
+        with self._guard:
+            now = time.monotonic()
+            self._counts = {key: each for key, each in self._counts.items() if now - each[-1][1] < UNWATCHED_S}
+            counts = self._counts.setdefault(what, deque())
+            counts.append((count, now))
+            while now - counts[0][1] > most_s:
+                counts.popleft()
+            first, first_at = counts[0]
+            return (count - first) / (now - first_at) if now - first_at >= least_s else None
 
     def unchanged(self, what: str, value: str) -> float:
         """Seconds since it was first seen to have this value; 0 without one."""

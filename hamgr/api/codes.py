@@ -134,7 +134,7 @@ _NO_OBSTACLES = {
     **_declare(WARNING, YES, "fencing member-gone new-leader node-silent"),
     # A failover is slower, or moves a disk instead of promoting a replica.
     **_declare(WARNING, YES, "master-alone pull-hangs replica set-on-one-node standby-no-room standby-not-warm"),
-    **_declare(WARNING, YES, "too-large"),
+    **_declare(WARNING, YES, "replica-lags too-large"),
     # These concern faults other than the loss of one node.
     **_declare(WARNING, YES, "disk-unprobed node-unreachable resource-unreachable set-in-one-zone zone-stops-writes"),
     # The data or the clients are at risk, with or without a failover.

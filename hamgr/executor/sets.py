@@ -35,6 +35,7 @@ __all__ = [
     "PRIMARY",
     "PROMOTED",
     "READS",
+    "REPLICA_LAGS",
     "SAVED",
     "SEED",
     "STATE",
@@ -57,6 +58,7 @@ __all__ = [
     "SharedRecord",
     "attributes_of",
     "is_in_step",
+    "needs_its_disk",
     "promotion_score",
     "read_primary",
     "scores_of_promoted",
@@ -78,6 +80,8 @@ value is an event."""
 ALONE = "alone-"
 """Prefix of an attribute of a promoted instance from which no other could take over at once. Should its node be
 lost, it is started elsewhere right away, and not only after another one has refused its promotion."""
+REPLICA_LAGS = "replica-lags"
+"""The value of `ALONE` if a replica has every acknowledged write, and could take over after applying its backlog."""
 UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
 UNPROBED = "unprobed-"
@@ -249,6 +253,11 @@ def scores_of_promoted(state: NodeState) -> dict[str, str]:
 def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
     """Whether an instance could be promoted, and its agent has nothing to say against it. attributes: of its node."""
     return _score(instance, attributes) > 0 and not attributes.get(f"{STATE}{instance}")
+
+
+def needs_its_disk(instance: str, attributes: Mapping[str, str]) -> bool:
+    """Whether no replica could take over from a promoted instance, however long it took. attributes: of its node."""
+    return attributes.get(f"{ALONE}{instance}", "") not in ("", REPLICA_LAGS)
 
 
 def is_kept_out(instance: str, attributes: Mapping[str, str]) -> bool:

@@ -127,8 +127,8 @@ def next_step(
 
 
 def is_alone(record: SetRecord, replicas: Mapping[int, Replica], lag_s: float) -> bool:
-    """Whether the master's own disk would be the way back, were its node lost now: no replica is sure to have all that
-    was acknowledged, or each that has is more than ``lag_s`` behind with applying it."""
+    """Whether no replica could take over at once, were the master's node lost now: none is sure to have all that was
+    acknowledged, or each that has is more than ``lag_s`` behind with applying it."""
     near = (r.receives() and r.behind_s <= lag_s for n, r in replicas.items() if n in record.armed)
     return bool(record.alone) or not any(near)
 

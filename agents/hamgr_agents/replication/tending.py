@@ -77,6 +77,8 @@ _LAGS_S = 5.0
 it has received so far."""
 _BACKLOG_S = 2.0
 """A backlog is shown once it is this old: a busy replica always lacks the last few transactions."""
+_RATE_S = 30.0
+"""Over how long the rate is averaged at which a replica applies its backlog."""
 _DUMP_S = 30.0
 """How long a dump gets to finish the schema mysql. Rewriting gtid_slave_pos adds rows to InnoDB's statistics tables,
 which would collide with the rows that the dump inserts there next."""
@@ -94,6 +96,7 @@ class State:
     alone: of the master, that nobody could take over from it at once. foreign: of the master, which replica
     may acknowledge to it that is not of the set, and what to do; empty: none. older: of one that is apart, that
     its data were never the set's by what is on record: it may be the master that has the wrong ones.
+    replica_lags: of a master that is alone, that a replica could take over after applying its backlog.
     """
 
     told: str = ""
@@ -108,6 +111,7 @@ class State:
     foreign: str = ""
     older: bool = False
     kind: ReplicaState = ReplicaState.UNKNOWN
+    replica_lags: bool = False
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -140,15 +144,16 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), dead, unconfirmed)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
+        lags = alone and not group.terms.disk_only and not is_alone(record, replicas, lag_s=inf)
         if step is None or (may_not_wait and step.do is Do.COVER):
             _note_reached(group, record, seen, replicas, since)
             _restore_mark(group, record, seen)
-            return replace(_missing(record, seen, replicas), alone=alone, foreign=foreign)
+            return replace(_missing(record, seen, replicas), alone=alone, foreign=foreign, replica_lags=lags)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
                 _take(group, session, step, replicas)
         except (NotYet, Away) as error:
-            return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
+            return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign, replica_lags=lags)
         if step.do is Do.DROP and step.number is not None:
             since.lately(f"{group.names[step.number]} was dropped", silent[step.number], UNWATCHED_S)
     why = group.record().alone
@@ -734,7 +739,12 @@ def _state(
     goal = goal or seen.has()
     backlog_s = since.behind(f"{name} in term {record.term}", str(goal), lambda at: seen.applied.covers(position(at)))
     behind = max(seen.behind_s(), backlog_s)
-    backlog = f"{_rounded(behind)} s behind, backlog in transactions: about {_rounded(seen.applied.lacks(goal))}"
+    lacking = seen.applied.lacks(goal)
+    backlog = f"{_rounded(behind)} s behind, backlog in transactions: about {_rounded(lacking)}"
+    if behind:  # only then does it apply as fast as it can
+        count = Position().lacks(seen.applied)
+        rate = since.measure_rate(f"{name} applies in term {record.term}", count, least_s=_BACKLOG_S, most_s=_RATE_S)
+        backlog += _describe_time_to_apply(lacking, rate)
     blocked_s = since.unchanged(f"{name} is blocked", str(seen.applied) if seen.blocked else "")
     if lag := since.lately(f"{name} lags", backlog if behind > group.terms.lag_s else "", _LAGS_S):
         return State(lag, f"it is {lag}", kind=ReplicaState.LAGGING)
@@ -743,6 +753,16 @@ def _state(
     if backlog_s >= _BACKLOG_S:
         return State(backlog, fit=group.me in record.armed, kind=ReplicaState.LAGGING)
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)
+
+
+def _describe_time_to_apply(transactions: int, rate: float | None) -> str:
+    """rate: transactions a second; None if it is not known yet."""
+    if rate is None or not transactions:
+        return ""
+    if rate <= 0:
+        return ", time to apply it: unknown, since no transaction has finished lately"
+    nearest = float(f"{transactions / rate:.1g}")  # one digit, as in `_rounded`
+    return f", time to apply it: roughly {max(nearest, 1):.0f} s"
 
 
 def _rounded(seconds: float) -> int:

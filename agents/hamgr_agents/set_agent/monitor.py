@@ -18,6 +18,7 @@ from hamgr.executor.sets import (
     PARTING,
     PROMOTED,
     READS,
+    REPLICA_LAGS,
     SEED,
     UNPROBED,
     UNREACHABLE,
@@ -213,7 +214,8 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                     **instance_attributes(ctx, SCORE_MASTER, state.told, "yes"),
                     **write_attributes(ctx, writes),
                 }
-                attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
+                why_alone = REPLICA_LAGS if state.replica_lags else "yes"
+                attributes[f"{ALONE}{ctx.instance}"] = why_alone if state.alone else None
                 reason = result.reason or state.told
                 findings = Findings((state.foreign,), (), (group.terms.password_problem,)) + findings
                 attributes |= {**result.attributes, **_report_findings(ctx, result, seen, findings)}

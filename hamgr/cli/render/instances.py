@@ -13,8 +13,8 @@ from hamgr.cli.render.protected import list_pod_rows
 from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
-from hamgr.executor.replicas import ReplicaStatus
-from hamgr.executor.sets import ALONE, UNPROMOTED, is_in_step
+from hamgr.executor.replicas import ReplicaState, ReplicaStatus
+from hamgr.executor.sets import ALONE, UNPROMOTED, is_in_step, needs_its_disk
 
 
 def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
@@ -26,6 +26,7 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
     verdicts = Verdicts(status)
     yield from list_pod_rows(status)
     for top in status.resources:
+        needs_disk = any(needs_its_disk(leaf.id, each) for leaf in top.leaves() for each in attributes.values())
         for leaf in (leaf for leaf in top.leaves() if base_of(leaf.id) in applications or leaf.purpose == REPLICA):
             is_replica = leaf.role == UNPROMOTED
             wanted = (base_of(leaf.id), "unpromoted" if is_replica else "promoted")
@@ -34,7 +35,8 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
             lag = ReplicaStatus.from_attributes(leaf.id, there).text or "in sync"
             lost = is_lost(leaf, status.nodes)
             has_lag = is_replica and leaf.purpose == REPLICA and not lost and leaf.pending != "Starting"
-            failover = _describe_failover(verdicts.judge_instance(top, leaf), leaf, there, lost=lost)
+            verdict = verdicts.judge_instance(top, leaf)
+            failover = _describe_failover(verdict, leaf, there, lost=lost, needs_disk=needs_disk)
             yield {
                 "instance": leaf.id,
                 "role": "UNCLEAN" if lost else "FAILED" if leaf.failed else leaf.pending or leaf.role,
@@ -45,9 +47,17 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
             }
 
 
-def _describe_failover(verdict: Verdict, leaf: ResourceStatus, there: Mapping[str, str], *, lost: bool) -> str:
+def _describe_failover(
+    verdict: Verdict, leaf: ResourceStatus, there: Mapping[str, str], *, lost: bool, needs_disk: bool
+) -> str:
+    """needs_disk: no replica of the instance's set is known to have every acknowledged write."""
     if verdict.answer != NO and lost:
         return "waits for fencing"
     if verdict.answer != NO and leaf.role == UNPROMOTED:
-        return "can take over" if is_in_step(leaf.id, there) else "cannot take over"
-    return "yes, by moving its disk" if verdict.answer == YES and there.get(f"{ALONE}{leaf.id}") else str(verdict)
+        if is_in_step(leaf.id, there):
+            return "can take over"
+        lags = ReplicaStatus.from_attributes(leaf.id, there).state is ReplicaState.LAGGING
+        return "can take over after its backlog" if lags and not needs_disk else "cannot take over"
+    if verdict.answer == YES and there.get(f"{ALONE}{leaf.id}"):
+        return "yes, by moving its disk" if needs_disk else "yes, after a replica's backlog"
+    return str(verdict)

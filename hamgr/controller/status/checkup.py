@@ -27,7 +27,7 @@ from hamgr.doctor.facts import Facts, Survey
 from hamgr.doctor.fencing import check_node_fences
 from hamgr.doctor.protected import check_labels
 from hamgr.doctor.zones import describe_zones
-from hamgr.executor.sets import ALONE
+from hamgr.executor.sets import needs_its_disk
 from hamgr.store.leadership import Leadership
 from hamgr.store.shared import StoredRecord
 
@@ -169,8 +169,9 @@ def _select_unmoved(findings: Iterable[Finding], status: StatusDoc) -> Iterator[
 
 
 def _list_lone_primaries(status: StatusDoc) -> Iterator[str]:
-    alone = {name for node in status.nodes for name, value in node.attributes.items() if value}
-    return (leaf.id for leaf in status.leaves() if leaf.role == "Promoted" and f"{ALONE}{leaf.id}" in alone)
+    for leaf in status.leaves():
+        if leaf.role == "Promoted" and any(needs_its_disk(leaf.id, node.attributes) for node in status.nodes):
+            yield leaf.id
 
 
 def _read_status(deps: ControllerDeps) -> StatusDoc:

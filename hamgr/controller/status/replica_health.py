@@ -15,6 +15,7 @@ from hamgr.api.status import (
 )
 from hamgr.controller.status.lasting import Lasting
 from hamgr.controller.status.leaves import has_promoted, is_down, primitives
+from hamgr.executor.replicas import ReplicaState, ReplicaStatus
 from hamgr.executor.sets import (
     ALONE,
     EXPOSED,
@@ -25,6 +26,7 @@ from hamgr.executor.sets import (
     WRITES,
     has_stopped_following,
     is_kept_out,
+    needs_its_disk,
 )
 
 REPLICA_S = 10.0
@@ -34,6 +36,7 @@ WRITES_S = 5.0
 """Seconds for which writes may wait for a replica: after that the master goes on alone, unless it may not."""
 
 _MASTER_ALONE = "master-alone"
+_REPLICA_LAGS = "replica-lags"
 
 
 def unwatched_masters(doc: StatusDoc, node: str = "") -> str:
@@ -63,11 +66,7 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                     )
                     yield Lasting(Finding("untended", text, resource=leaf.id, node=node.name), WRITES_S)
                 if _is_alone(top, leaf, node):
-                    text = (
-                        f"no replica could take over from {leaf.id} on {node.name}: a failover has to move its disk "
-                        f"to another node. `hamgr status` and `hamgr why {top.id}` show the other instances"
-                    )
-                    yield Lasting(Finding(_MASTER_ALONE, text, resource=leaf.id, node=node.name), REPLICA_S)
+                    yield Lasting(_report_slow_failover(top, leaf, node, doc), REPLICA_S)
                 continue
             if why := node.attributes.get(f"{EXPOSED}{leaf.id}"):
                 text = f"{leaf.id} on {node.name}: {why}"
@@ -83,13 +82,26 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
 
 
 def catching_up(doc: StatusDoc) -> Iterator[Finding]:
-    """One notice for the masters that are alone, until the document's findings warn of it: who takes out one node after
+    """Notices for the masters that are alone, until the document's findings warn of it: who takes out one node after
     another is to know."""
-    warned = {finding.resource for finding in doc.findings if finding.code == _MASTER_ALONE}
+    warned = {finding.resource for finding in doc.findings if finding.code in (_MASTER_ALONE, _REPLICA_LAGS)}
     leaves = ((top, leaf) for top in doc.resources if top.promotable for leaf in primitives(top))
-    alone = (leaf.id for top, leaf in leaves if any(_is_alone(top, leaf, node) for node in doc.nodes))
-    if names := [name for name in alone if name not in warned]:
-        text = f"no replica could take over from {some_of(names)} yet, so a failover would have to move a disk"
+    without_replica: list[str] = []
+    with_backlog: list[str] = []
+    for top, leaf in leaves:
+        for node in doc.nodes:
+            if leaf.id not in warned and _is_alone(top, leaf, node):
+                names = without_replica if needs_its_disk(leaf.id, node.attributes) else with_backlog
+                names.append(leaf.id)
+    if without_replica:
+        text = (
+            f"no replica could take over from {some_of(without_replica)} yet, so a failover would have to move a disk"
+        )
+        yield Finding(STANDBY_WARMING, text)
+    if with_backlog:
+        text = (
+            f"a failover of {some_of(with_backlog)} would be slower, because a replica has to apply its backlog first"
+        )
         yield Finding(STANDBY_WARMING, text)
 
 
@@ -105,6 +117,32 @@ def agent_notes(doc: StatusDoc) -> Iterator[Finding]:
 def _is_alone(top: ResourceStatus, leaf: ResourceStatus, node: NodeStatus) -> bool:
     is_master = leaf.role == "Promoted" and node.name in leaf.nodes
     return is_master and len(top.children) > 1 and bool(node.attributes.get(f"{ALONE}{leaf.id}"))
+
+
+def _report_slow_failover(top: ResourceStatus, master: ResourceStatus, node: NodeStatus, doc: StatusDoc) -> Finding:
+    """Say what a failover would wait for, of a master from which no replica could take over at once."""
+    if needs_its_disk(master.id, node.attributes):
+        text = (
+            f"no replica could take over from {master.id} on {node.name}: a failover has to move its disk "
+            f"to another node. `hamgr status` and `hamgr why {top.id}` show the other instances"
+        )
+        return Finding(_MASTER_ALONE, text, resource=master.id, node=node.name)
+    backlogs = "; ".join(_list_backlogs(top, doc))
+    details = f" ({backlogs})" if backlogs else ""  # the replica's monitor may not have reported yet
+    text = (
+        f"a failover of {master.id} on {node.name} would be slower: a replica has every acknowledged write, but has to "
+        f"apply its backlog before it takes over{details}. Reduce the write load, or give the replica a faster disk"
+    )
+    return Finding(_REPLICA_LAGS, text, resource=master.id, node=node.name)
+
+
+def _list_backlogs(top: ResourceStatus, doc: StatusDoc) -> Iterator[str]:
+    attributes = {node.name: node.attributes for node in doc.nodes}
+    for leaf in primitives(top):
+        for node in leaf.nodes:
+            replica = ReplicaStatus.from_attributes(leaf.id, attributes.get(node, {}))
+            if replica.state is ReplicaState.LAGGING:
+                yield f"{leaf.id} is {replica.text}"
 
 
 def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
@@ -124,7 +162,7 @@ def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStat
     others = [leaf for leaf in primitives(top) if leaf.purpose == REPLICA and leaf is not master]
     online = {each.name for each in doc.nodes if each.online}
     serves = any(not (is_down(leaf) or leaf.failed) and online.issuperset(leaf.nodes) for leaf in others)
-    if serves or not others or node.attributes.get(f"{ALONE}{master.id}"):
+    if serves or not others or needs_its_disk(master.id, node.attributes):
         return ""
     command = "hamgr maintenance off" if doc.maintenance else f"hamgr maintenance off {node.name}"
     return f"no replica runs, and in maintenance the master does not commit without one (`{command}`)"

@@ -40,3 +40,26 @@ def test_a_replica_is_not_in_sync_while_it_starts(pending, lag):
     status = StatusDoc("shop", nodes=(NodeStatus("n1", online=True),), resources=(replica,))
     (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
     assert row["lag"] == lag
+
+
+@pytest.mark.parametrize(
+    ("alone", "expected"),
+    [
+        ("replica-lags", ["yes, after a replica's backlog", "can take over after its backlog"]),
+        ("", ["yes", "can take over after its backlog"]),
+        ("yes", ["yes, by moving its disk", "cannot take over"]),
+    ],
+)
+def test_a_lagging_replica_can_take_over_if_it_has_every_acknowledged_write(alone, expected):
+    nodes = (
+        NodeStatus("n1", online=True, attributes={"alone-db:0": alone}),
+        NodeStatus("n2", online=True, attributes={"state-db:1": "30 s behind", "replica-state-db:1": "lagging"}),
+    )
+    instances = (
+        ResourceStatus("db:0", role="Promoted", nodes=("n1",), purpose=REPLICA),
+        ResourceStatus("db:1", role="Unpromoted", nodes=("n2",), purpose=REPLICA),
+    )
+    pair = ResourceStatus("dbs", kind="clone", promotable=True, children=instances)
+    status = StatusDoc("shop", nodes=nodes, resources=(pair,))
+    rows = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
+    assert [row["failover"] for row in rows] == expected

@@ -313,6 +313,21 @@ def test_the_line_for_monitoring_tells_of_a_master_that_is_alone_before_that_is_
     assert ([finding.code for finding in later.findings], later.notices) == (["master-alone"], ())
 
 
+def test_a_lagging_replica_is_reported_as_a_slower_failover_with_its_backlog() -> None:
+    world = at_rest()
+    desk = Desk(world)
+    backlog = "30 s behind, backlog in transactions: about 2000, time to apply it: roughly 50 s"
+    world.say("db:0", alone="replica-lags")
+    world.say("db:1", **{"state": backlog, "replica-state": "lagging"})
+    world.rest()
+    line, _ = render_oneline(desk.look())
+    assert line.endswith("; a failover of db:0 would be slower, because a replica has to apply its backlog first")
+    later = desk.look(after_s=11)
+    (finding,) = later.findings
+    assert (finding.code, later.notices) == ("replica-lags", ())
+    assert f"(db:1 is {backlog}). Reduce the write load, or give the replica a faster disk" in finding.text
+
+
 def test_no_restart_of_a_set_begins_that_would_wait_for_ever() -> None:
     world = at_rest()
     world.say("db:1", state="kept out: it has other rows")

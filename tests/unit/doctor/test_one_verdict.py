@@ -311,6 +311,13 @@ def test_a_set_with_a_replica_in_step_needs_no_other_node():
     assert world.start().settle().findings == ()
 
 
+def test_a_set_with_a_lagging_replica_needs_no_other_node():
+    world = CheckedWorld(SET_MODE)
+    world.alone = "replica-lags"
+    alone_in_its_zone(world)
+    assert world.start().settle().findings == ()
+
+
 def test_a_waiting_pod_is_not_reported_as_a_second_location():
     world = CheckedWorld()
     world.members[:] = ["n2"]
