@@ -15,6 +15,7 @@ UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
 COMMITS_UNSYNCED = "commits-unsynced"
 START_KILLED = "start-killed"
+DATA_OUTSIDE_CLAIM, DATA_UNSURE = "data-outside-claim", "data-directory-unsure"
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +74,7 @@ _OBSTACLES = {
     "admission-unsure": Code(WARNING, UNSURE, "Fix what the webhook or policy refuses, or exempt hamgrd's dry runs"),
     "attacher-dies-with-node": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
     "attacher-lost": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
+    DATA_OUTSIDE_CLAIM: Code(WARNING, NO, "Take a dump before any restart, then correct the mount", refuses=True),
     "disk-attached-twice": Code(CRITICAL, NO, "Detach the disk from the other node, and stop trusting its driver"),
     "disk-doomed": Code(CRITICAL, NO, "Keep the data with the reclaim policy Retain, and create a new claim"),
     "driver-untrusted": Code(WARNING, NO, _FENCE_POWER, refuses=True),
@@ -161,6 +163,7 @@ _NOTICES = """
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
     no-disk store-not-restorable
+    data-directory-unsure image-unpinned old-write-probe probe-ends-start
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

@@ -12,6 +12,7 @@ from typing import Any
 
 import click
 
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Cleanup, Drill, EndDrill, Probe, Probed, Sample
 from hamgr.api.wire import from_value
@@ -139,6 +140,8 @@ def _check(ctx: click.Context, fault: str, what: str, level: str, window: float)
 def _require_whole(store: Store) -> int:
     """The fencing token of who leads. Raises CommandError."""
     doc = fetch_checked(store)
+    if at_risk := next((each.text for each in doc.found if each.code == DATA_OUTSIDE_CLAIM), ""):
+        raise CommandError(f"cannot start a drill: {at_risk}", Exit.UNAVAILABLE)
     line, code = render_oneline(doc)
     if code:
         raise CommandError(f"cannot start a drill while the cluster has warnings: {line}", Exit.UNAVAILABLE)

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Any, TypeVar
 
 import click
@@ -18,6 +18,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdict, Verdicts
+from hamgr.cli._restart_wait import is_starting, list_pods
 from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, open_store, target
@@ -29,20 +30,21 @@ from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
 from hamgr.cli.printed_steps import render_patches
-from hamgr.cli.protect_fix import Fix
+from hamgr.cli.protect_fix import WRITE_PROBE_PRICE, Fix
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.status import fetch_checked
 from hamgr.fencer.unfence import list_tainted_nodes, unfence_by_order
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
+from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
     ANNOTATION_UNPROTECTED,
     LABEL_PROTECT,
     PROTECTED,
+    Workload,
     format_id,
     parse_reference,
 )
@@ -136,10 +138,24 @@ def _may_set_recreate(kind: Kind, obj: Obj, name: str, *, is_asked: bool) -> boo
     return not is_rolling_out(obj)
 
 
+def _prepare_fix(kube: Kube, name: str, kind: Kind, obj: Obj, *, adds_write_probe: bool) -> Fix:
+    namespace = namespace_of(obj)
+
+    @cache
+    def get_config_map(wanted: str) -> Obj | None:
+        with suppress(NotFound):
+            return kube.get(CONFIG_MAP.path(wanted, namespace))
+        return None
+
+    pods = Workload.collect(kind, obj, list_pods(kube, obj, namespace)).pods
+    return Fix(name, kind, obj, pods, adds_write_probe, get_config_map)
+
+
 def _apply_with_fix(kube: Kube, patch: Patch, fix: Fix) -> None:
     """Send the patch only to the workload for which it was made: it may have changed while the questions waited."""
     now = _read_object(kube, fix.name, "")[1]
-    replace(fix, obj=now).check(is_dry_run=False)
+    current = _prepare_fix(kube, fix.name, fix.kind, now, adds_write_probe=fix.adds_write_probe)
+    replace(current, starting=fix.starting).check(is_dry_run=False)
     if all(now["metadata"].get(key) == fix.obj["metadata"].get(key) for key in ("uid", "generation")):
         metadata = patch.body["metadata"] | {"resourceVersion": now["metadata"]["resourceVersion"]}
         with suppress(Conflict):
@@ -174,6 +190,11 @@ def _tell_leader(where: Target, name: str) -> bool:
     is_flag=True,
     help="Also apply the doctor's patches as one change. This restarts the database once.",
 )
+@click.option(
+    "--write-probe",
+    is_flag=True,
+    help=f"Like --fix, and add a liveness probe that reveals a hung disk. The price: {WRITE_PROBE_PRICE}",
+)
 @click.pass_context
 def protect(
     ctx: click.Context,
@@ -187,16 +208,20 @@ def protect(
     output: str,
     recreate: bool = False,
     fix: bool = False,
+    write_probe: bool = False,
 ) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
     This checks the workload, sets the label hamgr.io/protect=true, and says whether it can fail over. Kubernetes keeps
-    running the pods. Nothing restarts, unless you pass --fix.
+    running the pods. Nothing restarts, unless you pass --fix or --write-probe.
     """
+    fix = fix or write_probe
     where = target(ctx) or Target()
     with open_as_user(where) as kube, ExitStack() as stack:
         kind, obj, name = _read_object(kube, workload, namespace)
         order = CheckProtection(name, allow_replicas)
+        offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=write_probe and kind is not PVC)
+        offer.check_data()
         try:
             store = stack.enter_context(
                 closing(open_running_store(where, open_store) if dry_run else open_store(where))
@@ -208,9 +233,9 @@ def protect(
             diagnosis = open_preview(kube, where).diagnose_workload(order)
         else:
             diagnosis = ask_through(store, order, DIAGNOSIS_S)
+            offer = replace(offer, starting=is_starting(published(store), name))
             if own := rehearse_as_caller(where, diagnosis.findings):
                 diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(own))))
-        offer = Fix(name, kind, obj)
         click.echo(f"{_render_problems(diagnosis, offer)}\n", err=True)
         if not diagnosis.passed:
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
@@ -239,10 +264,11 @@ def protect(
         body = {"metadata": metadata} | ({"spec": spec} if spec else {})
         patch = Patch(kind, name_of(obj), namespace_of(obj), body, is_strategic=fixes)
         if dry_run:
-            return _report(output, render_patches([patch]), workload=name, patch=patch.body)
+            text = offer.render_manifest_patch(body) if fix and offer.manager else render_patches([patch])
+            return _report(output, text, workload=name, patch=patch.body)
         if fixes:
             _apply_with_fix(kube, patch, offer)
-            offer.await_restart(kube)
+            offer.await_restart(kube, partial(published, store))
         else:
             patch.apply(kube)
         if not _await_status(store, partial(_is_listed, name)):

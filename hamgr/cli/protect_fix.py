@@ -3,40 +3,78 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
-import click
+import yaml
 
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
-from hamgr.api.status import Finding
+from hamgr.api.status import Finding, StatusDoc
+from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
+from hamgr.cli._restart_wait import await_new_pods, explain_restart_risk
 from hamgr.cli.exits import CommandError
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, PVC, Kind, Obj, controller_of, name_of, namespace_of
-from hamgr.kube.pods import grace_of
-from hamgr.protection.advice import combine_patches, drop_patch
-from hamgr.protection.workloads import WORDS, Workload
+from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Kind, Obj, controller_of, listed_in, name_of
+from hamgr.kube.pods import is_ready
+from hamgr.protection.advice import (
+    OLD_WRITE_PROBE,
+    PROBE_ENDS_START,
+    WRITE_PROBE,
+    advise_recreate_first,
+    combine_patches,
+    could_overlap,
+    drop_patch,
+    explain_old_losses,
+)
+from hamgr.protection.data_directory import ANNOTATION_DIRECTORY, GetConfigMap
+from hamgr.protection.workloads import Workload
+from hamgr.protection.write_probe import list_old_files, make_write_probe
 
-_START_S = 300
+WRITE_PROBE_PRICE = (
+    "If the disk stalls for more than three minutes, the kubelet kills the server even though the disk may come back, "
+    "and a crash recovery follows. Your own liveness command, if any, then also needs three minutes to fail."
+)
 _CHANGES = {
-    "ignores-sigterm": "a preStop hook that stops the server cleanly",
-    "readiness-delay": "probes that notice a start sooner",
-    "no-write-probe": "a liveness probe that writes to the disk",
+    "ignores-sigterm": "adds a preStop hook that stops the server cleanly",
+    "readiness-delay": "makes the readiness probe notice a start sooner",
+    PROBE_ENDS_START: "gives a start an hour before a probe may end it",
+    OLD_WRITE_PROBE: "removes the write probe of an earlier hamgr",
+    WRITE_PROBE: "adds a liveness probe that writes to the disk",
 }
 
 
 @dataclass(frozen=True)
 class Fix:
-    """name: the workload's in the status."""
+    """name: the workload's in the status. adds_write_probe: the user has asked for it.
+
+    starting: whether hamgr's leader still waits for the first answer of a server whose pod may be Ready.
+    """
 
     name: str
     kind: Kind
     obj: Obj
+    pods: tuple[Obj, ...] = ()
+    adds_write_probe: bool = False
+    get_config_map: GetConfigMap | None = None
+    starting: bool = False
+
+    @cached_property
+    def _workload(self) -> Workload:
+        return Workload(self.kind, self.obj, self.pods)
+
+    @cached_property
+    def _old_files(self) -> OldProbeFiles:
+        return OldProbeFiles(self._workload)
 
     @cached_property
     def _combined(self) -> tuple[tuple[str, ...], Obj]:
-        return combine_patches(Workload(self.kind, self.obj, ()))
+        codes, spec = combine_patches(self._workload, self._offer_write_probe() if self.adds_write_probe else ())
+        if OLD_WRITE_PROBE in codes and self._is_down:
+            spec["template"]["spec"]["initContainers"] = self._old_files.make_init_containers()
+        return codes, spec
 
     @property
     def codes(self) -> tuple[str, ...]:
@@ -47,9 +85,19 @@ class Fix:
     def spec(self) -> Obj:
         return self._combined[1]
 
+    @cached_property
+    def manager(self) -> str:
+        """The tool or operator that would undo the patch, or ""."""
+        owner = controller_of(self.obj)
+        return f"{owner['kind']} {owner['name']}" if owner else find_manager(self.obj)
+
     @property
-    def _sets_strategy(self) -> bool:
-        return "strategy" in self.spec
+    def _needs_strategy(self) -> bool:
+        return self.kind is DEPLOYMENT and could_overlap(self._workload)
+
+    @property
+    def _is_down(self) -> bool:
+        return self.starting or not all(map(is_ready, self.pods))
 
     @property
     def _replicas(self) -> int:
@@ -59,77 +107,144 @@ class Fix:
     def _command(self) -> str:
         return f"hamgr protect {self.name} --fix"
 
+    def _offer_write_probe(self) -> Iterator[tuple[str, Obj]]:
+        """Raises CommandError if the workload cannot have the probe."""
+        disks = self._workload.read_disks(self._workload.template, self.get_config_map)
+        directories = {each.container: each.path for each in disks.list_directories() if each.is_kept}
+        server = next((each for each in self._workload.list_servers() if each.name in directories), None)
+        refusal = f"cannot add a write probe to {self.name}"
+        if server is None:
+            raise CommandError(
+                f"{refusal}: hamgr finds no MariaDB, MySQL or PostgreSQL with its data on a claim. If it has one, "
+                f"name its data directory in the annotation {ANNOTATION_DIRECTORY}. Nothing was changed"
+            )
+        present = server.spec.get("livenessProbe") or {}
+        if present and "exec" not in present:
+            raise CommandError(
+                f"{refusal}: that would replace the liveness probe of container {server.name}, which is no command. "
+                "Remove that probe first, or turn it into a command. Nothing was changed"
+            )
+        if (probe := make_write_probe(server, directories[server.name])) is None:
+            raise CommandError(f"{refusal}: hamgr does not know whether its image has a shell. Nothing was changed")
+        if any(present.get(key) != value for key, value in probe.items()):
+            # The delay is left out, because the same patch may raise it.
+            fields = {key: value for key, value in probe.items() if key != "initialDelaySeconds"}
+            yield WRITE_PROBE, {"name": server.name, "livenessProbe": fields}
+
     def shorten(self, finding: Finding) -> Finding:
         return drop_patch(finding) if finding.code in self.codes else finding
+
+    def check_data(self) -> None:
+        """Raises CommandError if a restart would erase the database. hamgrd may lack the rights to see that."""
+        found = self._workload.check_data_directory(self.get_config_map)
+        if found is not None and found.code == DATA_OUTSIDE_CLAIM:
+            raise CommandError(f"cannot protect {self.name}: {found.text}. Nothing was changed")
 
     def check(self, *, is_dry_run: bool) -> None:
         """Raises CommandError if the patch must not be applied now. A dry run only prints it."""
         if self.kind is PVC:
             text = f"--fix applies only to a Deployment or StatefulSet, and {self.name} is a claim"
             raise CommandError(text, Exit.USAGE)
-        if self.codes and not is_dry_run and (reason := self._find_other_owner() or self._find_obstacle()):
+        if not self.codes or is_dry_run:
+            return
+        if self.manager:
+            patch = self.render_manifest_patch({"spec": self.spec})
+            raise CommandError(
+                f"cannot patch {self.name}: {self.manager} manages it and could undo the patch, so make the change "
+                f"there. Nothing was changed. This is the patch:\n\n{patch}"
+            )
+        if reason := self._find_obstacle():
             raise CommandError(
                 f"cannot patch {self.name}: {reason}. `{self._command} --dry-run` prints the patch. Nothing was changed"
             )
 
+    def render_manifest_patch(self, body: Obj) -> str:
+        """Return a strategic merge patch as YAML, for a chart or a Kustomization. The steps around it are comments."""
+        notes = [f"Merge this into the manifest that {self.manager} applies. A field that is null must be removed."]
+        if "strategy" in body.get("spec", {}):
+            notes.insert(0, f"{advise_recreate_first(self.name, self.manager)}.")
+        if self.kind is STATEFUL_SET:
+            notes.append("If a pod is crash-looping, delete it afterwards: a StatefulSet replaces only ready pods.")
+        if WRITE_PROBE in self.codes:
+            notes.append(WRITE_PROBE_PRICE)
+        if OLD_WRITE_PROBE in self.codes:
+            notes.append(
+                "If the old probe is not in your manifest, the tool will not remove it: save this text, and also apply "
+                f"it with `kubectl -n {self._workload.namespace} patch --filename FILE --patch-file FILE`."
+            )
+            notes += self._list_old_losses()
+            if not self._is_down:
+                notes += (f"After the restart, run `{each}`." for each in self._old_files.list_commands())
+        metadata = {"name": name_of(self.obj), "namespace": self._workload.namespace} | body.get("metadata", {})
+        document = {"apiVersion": "apps/v1", "kind": self.kind.name} | body | {"metadata": metadata}
+        ordered = {key: document[key] for key in ("apiVersion", "kind", "metadata", "spec") if key in document}
+        return "".join(f"# {each}\n" for each in notes) + yaml.safe_dump(ordered, sort_keys=False, width=1000).rstrip()
+
     def describe(self) -> str:
-        changes = [_CHANGES[code] for code in self.codes] + ["the strategy Recreate"] * self._sets_strategy
+        changes = [_CHANGES[code] for code in self.codes] + ["sets the strategy Recreate"] * self._needs_strategy
         effect = f"It restarts each of the {self._replicas} pods once, which interrupts their clients"
         if self._replicas <= 1:
             effect = "It restarts the pod once, which interrupts its clients" if self._replicas else "No pod runs now"
-        return f"One patch adds {'; '.join(changes)}. {effect}."
+        price = f" {WRITE_PROBE_PRICE}" if WRITE_PROBE in self.codes else ""
+        return f"One patch {'; '.join(changes)}. {effect}.{price}"
 
     def summarize(self, *, is_applied: bool, has_recreate: bool) -> list[str]:
-        """Return the line that ends the command's report, if there is a patch. has_recreate: the command has set it."""
-        names_strategy = self._sets_strategy and (is_applied or not has_recreate)
+        """Return the lines that end the command's report, if there is a patch. has_recreate: the command has set it."""
+        names_strategy = self._needs_strategy and (is_applied or not has_recreate)
         codes = ", ".join(("rolling-update",) * names_strategy + self.codes)
         if is_applied:
-            return [f"Corrected: {codes}."]
-        if reason := self.codes and (self._find_other_owner() or self._find_obstacle()):
-            return [f"Not corrected: {codes}. `{self._command} --dry-run` prints one patch, but {reason}."]
-        return [f"Not corrected: {codes}. To correct that with one restart: {self._command}"] if self.codes else []
-
-    def await_restart(self, kube: Kube) -> None:
-        """Raises CommandError if the pods of the patched template are not ready in time."""
-        limit_s = self._replicas * (grace_of(self.obj["spec"]["template"]) + _START_S)
-        if not limit_s:
-            return
-        click.echo(f"The patch is applied. Waiting up to {limit_s} s for the restart.", err=True)
-        deadline, namespace = time.monotonic() + limit_s, namespace_of(self.obj)
-        while not _is_rolled_out(kube.get(self.kind.path(name_of(self.obj), namespace))):
-            if time.monotonic() > deadline:
-                undo = f"kubectl -n {namespace} rollout undo {WORDS[self.kind]}/{name_of(self.obj)}"
-                stuck = "" if self.kind is DEPLOYMENT else ", then delete the pod that is not ready"
-                raise CommandError(
-                    f"{self.name} has the label and the patch, but is not ready after {limit_s} s: see `hamgr why "
-                    f"{self.name}`. To go back to the previous template, run `{undo}`{stuck}",
-                    Exit.TIMEOUT,
+            lines = [f"Corrected: {codes}.", *self._list_old_losses()]
+            if "initContainers" in self.spec["template"]["spec"]:
+                lines.append(
+                    f"The init container {INIT_CONTAINER}-0 has removed the old probe's file. You may drop it."
                 )
-            time.sleep(0.5)
+            return lines
+        if not codes:
+            return []
+        if self.manager:
+            steps = [advise_recreate_first(self.name, self.manager)] if names_strategy else []
+            if self.codes:
+                steps.append(f"{self.manager} manages it: `{self._command} --dry-run` prints the patch as YAML")
+            return [f"Not corrected: {codes}. {'. '.join(steps)}."]
+        if not self.codes:
+            return [f"Not corrected: {codes}. To correct that without a restart: hamgr protect {self.name} --recreate"]
+        if reason := self._find_obstacle():
+            return [f"Not corrected: {codes}. `{self._command} --dry-run` prints one patch, but {reason}."]
+        return [f"Not corrected: {codes}. To correct that with one restart: {self._command}"]
 
-    def _find_other_owner(self) -> str:
-        """Undoing the patch is a second restart, and with RollingUpdate restored it starts a second server."""
-        owner = controller_of(self.obj)
-        if tool := f"{owner['kind']} {owner['name']}" if owner else find_manager(self.obj):
-            return f"{tool} manages it and could undo the patch, so make the change there"
-        return ""
+    def _list_old_losses(self) -> list[str]:
+        containers = listed_in(self._workload.template.get("spec") or {}, "containers")
+        patched = (each for each in containers if list_old_files(each.get("livenessProbe")))
+        return [f"{text}." for text in map(explain_old_losses, patched) if text]
+
+    def await_restart(self, kube: Kube, read_status: Callable[[], StatusDoc] | None = None) -> None:
+        """Raises CommandError if the servers of the patched template do not answer in time.
+
+        read_status: without it, a pod that is Ready counts as answering.
+        """
+        needs_removal = OLD_WRITE_PROBE in self.codes and not self._is_down
+        try:
+            pods = await_new_pods(kube, self._workload, read_status)
+        except CommandError as error:
+            if not needs_removal:
+                raise
+            raise CommandError(f"{error}. {self._old_files.advise_removal()}", error.code) from None
+        if needs_removal:
+            self._old_files.remove(kube.config, pods)
 
     def _find_obstacle(self) -> str:
-        spec = self.obj["spec"]
+        spec, status = self.obj["spec"], self.obj.get("status") or {}
         update = spec.get("updateStrategy") or {}
         if spec.get("paused"):
             return "it is paused, and would restart only when its rollout is resumed"
         if update.get("type") == "OnDelete" or (update.get("rollingUpdate") or {}).get("partition"):
             return "its updateStrategy would keep pods on the old template"
-        if self._sets_strategy and self._replicas > 1:
+        if self._needs_strategy and self._replicas > 1:
             return f"the strategy Recreate would stop its {self._replicas} pods together"
-        if not _is_rolled_out(self.obj):
-            return "a rollout is under way or a pod is not ready, so wait for that first"
-        return ""
-
-
-def _is_rolled_out(obj: Obj) -> bool:
-    """Return whether the controller has seen the present template, and all pods have it and are ready."""
-    status, wanted = obj.get("status") or {}, obj["spec"].get("replicas", 1)
-    is_seen = status.get("observedGeneration", 0) >= obj["metadata"].get("generation", 0)
-    return is_seen and all(status.get(key, 0) == wanted for key in ("replicas", "updatedReplicas", "readyReplicas"))
+        is_seen = status.get("observedGeneration", 0) >= self.obj["metadata"].get("generation", 0)
+        if not is_seen or any(status.get(key, 0) != self._replicas for key in ("replicas", "updatedReplicas")):
+            return "a rollout is under way, so wait for that first"
+        if not self.pods and status.get("readyReplicas", 0) != self._replicas:
+            return "a pod is not ready, so wait for that first"
+        suspects = (pod for pod in self.pods if self.starting or not is_ready(pod))
+        return next(filter(None, (explain_restart_risk(pod, time.time()) for pod in suspects)), "")

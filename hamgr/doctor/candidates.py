@@ -5,18 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from hamgr.api.codes import NOT_CHECKED
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM, NOT_CHECKED
 from hamgr.api.requests import Candidate, CheckProtection, CheckResult
 from hamgr.api.status import Finding, some_of
 from hamgr.api.verdict import is_obstacle
 from hamgr.doctor.checks import FAILOVER_CHECKS
 from hamgr.doctor.facts import Facts
+from hamgr.doctor.lenders import find_manager
 from hamgr.doctor.rehearsal import Rehearsal
 from hamgr.doctor.subject import Subject
 from hamgr.kube.at_once import at_once
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, POD
+from hamgr.kube.objects import DEPLOYMENT, POD, annotations_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.advice import advise
@@ -29,7 +30,7 @@ def read_candidate(kube: Kube, facts: Facts, order: CheckProtection) -> Workload
     namespace, kind, name = parse_reference(order.workload)
     obj = kube.get(kind.path(name, namespace))
     if order.allow_replicas:
-        obj["metadata"]["annotations"] = {ANNOTATION_REPLICAS: "true"}
+        obj["metadata"]["annotations"] = {**annotations_of(obj), ANNOTATION_REPLICAS: "true"}
     is_cached = kind is not DEPLOYMENT or claims_of(obj["spec"]["template"])
     pods = facts.cache.list(POD, namespace) if is_cached else kube.list(POD.collection(namespace)).items
     return Workload.collect(kind, obj, pods)
@@ -48,9 +49,10 @@ def judge_candidates(
     candidates = []
     for workload, (_, own), rehearsed in zip(workloads, checked, dry_runs, strict=False):
         obstacles = (each for each in (*own, *shared) if each.resource in ("", workload.id) and is_obstacle(each))
-        risks = (each for each in advise(workload) if each.code == "rolling-update")
+        risks = (each for each in advise(workload, find_manager(workload.obj)) if each.code == "rolling-update")
         found = (*dict.fromkeys(obstacles), *rehearsed, *risks)
-        basic = tuple(each for each in found if each.code == "unfenceable")  # no other remedy helps before this one
+        # No other remedy helps before these.
+        basic = tuple(each for each in found if each.code in ("unfenceable", DATA_OUTSIDE_CLAIM))
         candidates.append(Candidate(workload.id, basic or found, _list_nodes(workload)))
     beyond = Finding(NOT_CHECKED, f"only the first {most} are checked; `protect --dry-run` checks any other")
     return (*candidates, *(Candidate(each.id, (beyond,)) for each in workloads[len(checked) :]))

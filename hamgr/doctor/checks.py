@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Generic, NamedTuple, TypeVar
 
-from hamgr.api.codes import COMMITS_UNSYNCED, YES, look_up
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, DATA_UNSURE, YES, look_up
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
 from hamgr.cluster.footprint import holds_disk
@@ -196,8 +196,10 @@ def run_checks(facts: Facts, checks: Iterable[Check[Facts]]) -> list[CheckResult
 def group_dry_runs(found: Sequence[Finding], skipped: str = "") -> list[CheckResult]:
     """Return the results of the dry runs. They also read a database's settings, which get their own heading."""
     of_commits = tuple(each for each in found if each.code in (COMMITS_UNSYNCED, SYNC_UNSEEN))
-    admission = CheckResult(ADMISSION, tuple(each for each in found if each not in of_commits), skipped)
-    return [admission, CheckResult("synced commits", of_commits)] if of_commits else [admission]
+    of_data = tuple(each for each in found if each.code in (DATA_OUTSIDE_CLAIM, DATA_UNSURE))
+    admission = CheckResult(ADMISSION, tuple(each for each in found if each not in of_commits + of_data), skipped)
+    settings = (CheckResult("synced commits", of_commits), CheckResult("data directory", of_data))
+    return [admission, *(each for each in settings if each.findings)]
 
 
 def is_refusal(finding: Finding) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.status import Finding
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.doctor.facts import Facts
@@ -16,6 +17,9 @@ from hamgr.kube.pods import is_ready
 
 
 def check_protected_fences(facts: Facts) -> Iterator[Finding]:
+    for workload in facts.protected_workloads:
+        if text := workload.explain_data_outside_claim():
+            yield Finding(DATA_OUTSIDE_CLAIM, text, resource=workload.id)
     for subject in facts.protected:
         for code, why in dict.fromkeys(_find_obstacles(facts, subject)):
             yield Finding(code, f"{subject.id} cannot fail over: {why}", resource=subject.id)
@@ -28,7 +32,7 @@ def _find_obstacles(facts: Facts, subject: Subject) -> Iterator[tuple[str, str]]
     assert workload is not None
     if not (placement.claims or placement.is_diskless or workload.obj["spec"].get("volumeClaimTemplates")):
         yield "unfenceable", "it uses no PersistentVolumeClaim. Without a disk, only a Deployment can be protected"
-    if refusals := list(judge.find_refusals(placement)):
+    if refusals := list(judge.find_fence_obstacles(placement)):
         yield from (("unfenceable", why) for why in refusals)
     if refusals or placement.is_diskless:
         return

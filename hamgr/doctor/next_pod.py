@@ -91,7 +91,13 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
         text = f"{some_of(list(unread))}, which the next pod of {name} needs, is not checked: hamgrd may not read it"
         yield Finding(SECRETS_UNSEEN, text, resource=name)
     pods = (*workload.list_server_pods(), pod)
-    yield from check_commit_sync(name, pods, lambda wanted: read(CONFIG_MAP, wanted, workload.namespace))
+
+    def get_config_map(wanted: str) -> Obj | None:
+        return read(CONFIG_MAP, wanted, workload.namespace)
+
+    yield from check_commit_sync(name, pods, get_config_map)
+    if not workload.explain_data_outside_claim():  # what the manifest alone shows is reported with the fences
+        yield from filter(None, [workload.check_data_directory(get_config_map)])
 
 
 def _report_refusal(kube: Kube, workload: Workload, error: KubeError) -> Finding:

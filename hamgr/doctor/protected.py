@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from hamgr.api.status import Finding
 from hamgr.doctor.facts import Facts
+from hamgr.doctor.lenders import find_manager
 from hamgr.doctor.services import check_load_balancer
 from hamgr.fencer.obstacles import beside_claims
 from hamgr.kube.cache import Cache
@@ -42,7 +43,10 @@ def check_settings(facts: Facts) -> Iterator[Finding]:
             services[namespace_of(service)].append(service)
     for workload in facts.protected_workloads:
         is_diskless = workload.is_diskless(facts.cache)
-        yield from (each for each in advise(workload) if not (is_diskless and each.code == "rolling-update"))
+        advice = advise(workload, find_manager(workload.obj))
+        if workload.explain_data_outside_claim(facts.judge.rehearsed.get(workload.id, ())):
+            advice = (each for each in advice if each.code == "rolling-update")  # the other remedies restart the pod
+        yield from (each for each in advice if not (is_diskless and each.code == "rolling-update"))
         for service in services[workload.namespace]:
             if any(service["spec"]["selector"].items() <= labels_of(pod).items() for pod in workload.pods):
                 yield from check_load_balancer(service, workload.id)

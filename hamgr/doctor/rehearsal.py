@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 
-from hamgr.api.codes import COMMITS_UNSYNCED
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, DATA_UNSURE
 from hamgr.api.status import Finding, some_of
 from hamgr.doctor.next_pod import INCONCLUSIVE, REFUSALS, UNSURE, is_lack_of_rights, rehearse_next_pod, report_doubt
 from hamgr.doctor.subject import Subject
@@ -49,6 +49,8 @@ CODES = INCONCLUSIVE | {
     "webhook-dies-with-node",
     "webhooks-unseen",
     COMMITS_UNSYNCED,
+    DATA_OUTSIDE_CLAIM,
+    DATA_UNSURE,
 }
 _WEBHOOKS_S = 5.0
 _STORE_WAITS_S = 3  # for dead webhooks at each write, and still keeps a leader

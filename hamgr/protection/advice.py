@@ -1,26 +1,32 @@
-"""Settings of a protected workload that are slow or unsafe, each with the patch that corrects it."""
+"""Settings of a protected workload that are slow or unsafe, each with the patch that corrects it.
+
+No patch may stop a server that would otherwise keep working, or take time away from a start.
+"""
 
 from __future__ import annotations
 
 import json
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from itertools import islice
 
 from hamgr.api.status import Finding
-from hamgr.kube.objects import DEPLOYMENT, PVC, Obj, listed_in, name_of
+from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Obj, listed_in, name_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.volumes import written_claims
 from hamgr.kube.workloads import find_parent
-from hamgr.protection.servers import Server
+from hamgr.protection.commit_sync.launch import select_databases
+from hamgr.protection.known_images import identify_image
+from hamgr.protection.servers import count_restarts
+from hamgr.protection.start_probes import LONG_START_S, SHORT_START_S, extend_start, measure_start_limit
 from hamgr.protection.workloads import WORDS, Workload
-from hamgr.protection.write_probe import FILE, has_write_probe, is_slow_to_fail, make_write_probe
+from hamgr.protection.write_probe import list_old_files, remove_write_step
 
+OLD_WRITE_PROBE, PROBE_ENDS_START, WRITE_PROBE = "old-write-probe", "probe-ends-start", "no-write-probe"
 _LONG_DELAY_S = 10
 _APPLY = ". Apply this patch"
-_SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe|centos/mariadb(?![\w-])")
+_SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe")
 # mysqld_safe ignores SIGTERM. This needs no password, and no program that an image could lack.
 _STOP_SERVER = (
     'for p in /proc/[0-9]*; do read -r name <$p/comm; case $name in mysqld|mariadbd) kill "${p#/proc/}"; '
@@ -28,19 +34,44 @@ _STOP_SERVER = (
 )
 
 
-def advise(workload: Workload) -> Iterator[Finding]:
-    """For a claim, the patch applies to the workload of the pod that uses it."""
+def advise(workload: Workload, manager: str = "") -> Iterator[Finding]:
+    """For a claim, the patch applies to the workload of the pod that uses it. manager: the tool that deploys it."""
+    for code, problem, spec in _find_problems(workload):
+        if manager and workload.template:
+            remedy = _advise_manifest(workload, manager, spec)
+        else:
+            remedy = _advise_patch(workload, spec)
+        yield Finding(code, f"{workload.id} {problem}{remedy}", resource=workload.id)
+    yield from _check_versions(workload)
+
+
+def _advise_patch(workload: Workload, spec: Obj) -> str:
     parent = (
         (workload.kind, name_of(workload.obj)) if workload.template else next(map(find_parent, workload.pods), None)
     )
-    for code, problem, spec in _find_problems(workload):
-        strategy = RECREATE if parent and parent[0] is DEPLOYMENT and could_overlap(workload) else {}
-        patch = shlex.quote(json.dumps({"spec": strategy | spec}, separators=(",", ":")))
-        remedy = f". Have its operator make this change: {patch}"
-        if parent:
-            command = f"kubectl -n {workload.namespace} patch {WORDS[parent[0]]} {parent[1]} -p {patch}"
-            remedy = f"{_APPLY}, which restarts {'the pod' if 'template' in spec else 'nothing'}: `{command}`"
-        yield Finding(code, f"{workload.id} {problem}{remedy}", resource=workload.id)
+    strategy = RECREATE if parent and parent[0] is DEPLOYMENT and could_overlap(workload) else {}
+    patch = shlex.quote(json.dumps({"spec": strategy | spec}, separators=(",", ":")))
+    if not parent:
+        return f". Have its operator make this change: {patch}"
+    command = f"kubectl -n {workload.namespace} patch {WORDS[parent[0]]} {parent[1]} -p {patch}"
+    remedy = f"{_APPLY}, which restarts {'the pod' if 'template' in spec else 'nothing'}: `{command}`"
+    if parent[0] is STATEFUL_SET:
+        remedy += ". If its pod is crash-looping, delete it afterwards: a StatefulSet replaces only ready pods"
+    return remedy
+
+
+def _advise_manifest(workload: Workload, manager: str, spec: Obj) -> str:
+    if "template" not in spec:
+        return f". {advise_recreate_first(workload.id, manager)}"
+    return f"{_APPLY} through {manager}: `hamgr protect {workload.id} --fix --dry-run` prints it as YAML"
+
+
+def advise_recreate_first(name: str, manager: str) -> str:
+    """Server-side apply keeps the defaulted field `rollingUpdate`, which Kubernetes then refuses beside Recreate."""
+    return (
+        f"Run `hamgr protect {name} --recreate` first, which restarts nothing, and then set the strategy Recreate in "
+        f"the manifest. {manager} may be unable to make that change alone"
+    )
 
 
 def could_overlap(workload: Workload) -> bool:
@@ -50,18 +81,30 @@ def could_overlap(workload: Workload) -> bool:
     return workload.kind is PVC
 
 
-def combine_patches(workload: Workload) -> tuple[tuple[str, ...], Obj]:
-    """Return the codes of the problems in the pod template, and one strategic patch of the spec for all of them."""
+def combine_patches(workload: Workload, more: Iterable[tuple[str, Obj]] = ()) -> tuple[tuple[str, ...], Obj]:
+    """Return the codes of the problems in the pod template, and one strategic patch of the spec for all of them.
+
+    more: further changes to containers, each with its code. They are applied last.
+    """
+    found = [(code, change) for code, _, change in _check_containers(workload)]
     codes: dict[str, None] = {}
     containers: dict[str, Obj] = {}
-    for code, _, spec in _find_problems(workload):
-        for change in spec["template"]["spec"]["containers"] if "template" in spec else ():
-            codes[code] = None
-            containers[change["name"]] = containers.get(change["name"], {}) | change
+    for code, change in (*found, *more):
+        codes[code] = None
+        containers[change["name"]] = merge_changes(containers.get(change["name"], {}), change)
     # Kubernetes orders the containers as the patch names them, and starts them in that order.
     names = (each["name"] for each in listed_in(workload.template.get("spec") or {}, "containers"))
     template = {"template": {"spec": {"containers": [containers.get(name, {"name": name}) for name in names]}}}
     return tuple(codes), ((RECREATE if could_overlap(workload) else {}) | template) if codes else {}
+
+
+def merge_changes(container: Obj, change: Obj) -> Obj:
+    """Two changes may set different fields of one probe."""
+    merged = container | change
+    for key in container.keys() & change.keys():
+        if isinstance(container[key], dict) and isinstance(change[key], dict):
+            merged[key] = container[key] | change[key]
+    return merged
 
 
 def drop_patch(finding: Finding) -> Finding:
@@ -76,41 +119,94 @@ def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
             "failovers"
         )
         yield "rolling-update", problem, RECREATE
-    template = workload.template or (workload.pods[0] if workload.pods else {})
-    for container in listed_in(template.get("spec") or {}, "containers"):
-        for code, problem, change in _check_container(container):
-            yield code, problem, {"template": {"spec": {"containers": [{"name": container["name"], **change}]}}}
-    servers = workload.list_servers()
-    if not any(has_write_probe(each) and not is_slow_to_fail(each) for each in servers):
-        yield from islice(filter(None, map(_offer_write_probe, servers)), 1)
+    for code, problem, change in _check_containers(workload):
+        yield code, problem, {"template": {"spec": {"containers": [change]}}}
 
 
-def _offer_write_probe(server: Server) -> tuple[str, str, Obj] | None:
-    if (probe := make_write_probe(server)) is None:
-        return None
-    problem = "has no liveness probe that writes, so hamgr cannot see a hung disk"
-    if has_write_probe(server):
-        problem = "has a liveness probe that can take six minutes to fail on a hung disk, because it runs in a shell"
-    problem += f". The patch's probe needs no password, and writes {server.paths[0]}/{FILE}"
-    problem += ": check that this file appears within a minute"
-    if {"tcpSocket", "httpGet", "grpc"} & probe.keys():
-        problem += ". It replaces the present liveness probe"
-    change = {"containers": [{"name": server.name, "livenessProbe": probe}]}
-    return "no-write-probe", problem, {"template": {"spec": change}}
+def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
+    spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
+    databases = select_databases(spec, [each.spec for each in workload.list_servers()])
+    # Once the kubelet has restarted a server, more than ten minutes may be what it needs.
+    least_start_s = LONG_START_S if any(map(count_restarts, workload.pods)) else SHORT_START_S
+    for container in listed_in(spec, "containers"):
+        problems = [*_check_old_probe(container), *_check_readiness(container)]
+        if not spec.get("hostPID"):  # the hook would stop every MariaDB of the node
+            problems[:0] = _check_stop(container)
+        if container in databases:
+            problems += _check_start(container, least_start_s)
+        for code, problem, change in problems:
+            yield code, problem, {"name": container["name"], **change}
 
 
-def _check_container(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+def _check_stop(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    image = identify_image(container.get("image", ""))
     started = " ".join([container.get("image", ""), *(container.get("command") or ()), *(container.get("args") or ())])
-    if _SAFE_WRAPPER.search(started) and not (container.get("lifecycle") or {}).get("preStop"):
+    ignores_sigterm = _SAFE_WRAPPER.search(started) or (image.is_certain and image.rows[0].ignores_sigterm)
+    if ignores_sigterm and not (container.get("lifecycle") or {}).get("preStop"):
         problem = (
             "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
         )
         yield "ignores-sigterm", problem, {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _STOP_SERVER]}}}}
-    for kind in ("startupProbe", "readinessProbe"):
-        probe = container.get(kind) or {}
-        delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
-        if max(delay_s, period_s) > _LONG_DELAY_S:
-            problem = f"has a {kind} that can keep clients waiting for {delay_s + period_s} s after each start"
-            patience_s = period_s * probe.get("failureThreshold", 3) + (delay_s if kind == "startupProbe" else 0)
-            change = {"initialDelaySeconds": 0, "periodSeconds": 2, "failureThreshold": (patience_s + 1) // 2}
-            yield "readiness-delay", problem, {kind: change}
+
+
+def _check_readiness(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    """A startup probe's delay and period stay: they also keep the liveness probe away from a start."""
+    probe = container.get("readinessProbe") or {}
+    delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
+    if max(delay_s, period_s) > _LONG_DELAY_S:
+        problem = f"has a readinessProbe that can keep clients waiting for {delay_s + period_s} s after each start"
+        patience_s = period_s * probe.get("failureThreshold", 3)
+        change = {"initialDelaySeconds": 0, "periodSeconds": 2, "failureThreshold": (patience_s + 1) // 2}
+        yield "readiness-delay", problem, {"readinessProbe": change}
+
+
+def _check_start(container: Obj, least_s: int) -> Iterator[tuple[str, str, Obj]]:
+    limit_s, probe = measure_start_limit(container)
+    if limit_s < least_s:
+        problem = (
+            f"has a {probe} that can kill a start after {limit_s:g} s. A crash recovery follows every failover, and "
+            "begins again after each kill; a restore that is killed leaves rows missing"
+        )
+        yield PROBE_ENDS_START, problem, extend_start(container)
+
+
+def _check_old_probe(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    probe = container.get("livenessProbe")
+    if not (files := list_old_files(probe)):
+        return
+    own = remove_write_step(probe)
+    problem = (
+        "has the write probe of hamgr 0.5.0 or 0.6.0, which kills a working server after a short stall of its disk. "
+        f"Its file {' and '.join(files)} can keep initdb from running, and must be deleted after the probe"
+    )
+    if losses := explain_old_losses(container):
+        problem += f". {losses}"
+    yield OLD_WRITE_PROBE, problem, {"livenessProbe": {"exec": own["exec"]} if own else None}
+
+
+def explain_old_losses(container: Obj) -> str:
+    """Return what the patch of 0.5.0 or 0.6.0 may have replaced in a container that has its probe, or ""."""
+    losses = []
+    if not remove_write_step(container.get("livenessProbe")):
+        losses.append("a TCP, HTTP or gRPC liveness probe with its delay")
+    if (startup := container.get("startupProbe")) and not startup.get("initialDelaySeconds"):
+        losses.append("the startup probe's initialDelaySeconds and periodSeconds")
+    if not losses:
+        return ""
+    return (
+        f"The old patch may have replaced {', and '.join(losses)}. hamgr cannot restore that: compare the pod template "
+        "with your own manifest, or with an earlier revision in its rollout history"
+    )
+
+
+def _check_versions(workload: Workload) -> Iterator[Finding]:
+    """There is no patch: only the owner knows which version has written the data."""
+    spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
+    for container in select_databases(spec, [each.spec for each in workload.list_servers()]):
+        if identify_image(container.get("image", "")).may_change_version:
+            text = (
+                f"{workload.id} runs the image {container['image']}, which has no fixed version, so a restart or a "
+                "failover may upgrade the server. A newer server may refuse the data of one that has crashed. Pin the "
+                "version that runs now, with its full tag or its digest"
+            )
+            yield Finding("image-unpinned", text, resource=workload.id)

@@ -219,6 +219,13 @@ class Fenceability:
 
     def find_refusals(self, placement: Placement) -> Iterator[str]:
         """Yield the reasons for which no fencing level may delete its pods."""
+        for workload in placement.workloads:
+            if why := workload.explain_data_outside_claim(self.rehearsed.get(workload.id, ())):
+                yield why
+        yield from self.find_fence_obstacles(placement)
+
+    def find_fence_obstacles(self, placement: Placement) -> Iterator[str]:
+        """Yield the refusals that have the code `unfenceable`."""
         listed = (pod for claim in sorted(placement.claims) for pod in self.list_users(placement.namespace, claim))
         users = list({uid_of(pod): pod for pod in listed}.values())
         if any(LABEL_CLUSTER in labels_of(pod) for pod in users) or is_adopted(placement.workloads[0].obj):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -10,8 +9,9 @@ from hamgr.kube.objects import Obj, labels_of, listed_in
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of
 from hamgr.kube.services import selects
+from hamgr.protection import known_images
 
-DATABASE_IMAGE = re.compile(r"mariadb|mysql|percona|postgres|postgis|timescale")
+DATABASE_IMAGE = known_images.DATABASE_IMAGE
 _DATABASE_PORTS = (3306, 5432)
 _RUNTIME_ERRORS = ("CreateContainerError", "RunContainerError", "StartError")
 _PROBES = ("readinessProbe", "livenessProbe", "startupProbe")

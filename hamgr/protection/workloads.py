@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM, DATA_UNSURE
+from hamgr.api.status import Finding
 from hamgr.fencer.obstacles import is_to_detach
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (
@@ -17,6 +19,7 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
+    annotations_of,
     listed_in,
     name_of,
     namespace_of,
@@ -25,6 +28,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
 from hamgr.kube.workloads import find_parent as find_parent
+from hamgr.protection.data_directory import ANNOTATION_DIRECTORY, GetConfigMap, PodDisks, explain_stray_data
 from hamgr.protection.servers import Server, list_servers
 from hamgr.protection.write_probe import has_write_probe
 
@@ -108,6 +112,33 @@ class Workload:
     @cached_property
     def has_write_probe(self) -> bool:
         return any(map(has_write_probe, self.list_servers()))
+
+    def read_disks(self, pod: Obj, get_config_map: GetConfigMap | None = None) -> PodDisks:
+        """pod: one of its pods, or its template."""
+        claimed = [name_of(each) for each in listed_in(self.obj["spec"], "volumeClaimTemplates")]
+        return PodDisks(pod, claimed, annotations_of(self.obj).get(ANNOTATION_DIRECTORY, "").strip(), get_config_map)
+
+    def check_data_directory(self, get_config_map: GetConfigMap | None = None) -> Finding | None:
+        """Report a server whose data is not on a claim, or may not be. Without a pod, the template is judged."""
+        pods = self.list_server_pods() or [self.template]
+        found = [each for pod in pods if (each := self.read_disks(pod, get_config_map).find_stray_data())]
+        if not found:
+            return None
+        worst = max(found, key=lambda each: each.is_certain)
+        code = DATA_OUTSIDE_CLAIM if worst.is_certain else DATA_UNSURE
+        return Finding(code, explain_stray_data(self.id, worst), resource=self.id)
+
+    @cached_property
+    def _own_data_finding(self) -> Finding | None:
+        return self.check_data_directory()
+
+    def explain_data_outside_claim(self, rehearsed: Iterable[Finding] = ()) -> str:
+        """Return why a restart would erase its database, or "". Pure.
+
+        rehearsed: what its last dry runs have found. Only they read the ConfigMaps that can set the directory.
+        """
+        found = filter(None, (self._own_data_finding, *rehearsed))
+        return next((each.text for each in found if each.code == DATA_OUTSIDE_CLAIM), "")
 
     def is_diskless(self, cache: Cache) -> bool:
         """Return whether a deletion without force is enough to replace its pods. A StatefulSet would wait."""

@@ -73,7 +73,7 @@ def explain(status: StatusDoc, workload: WorkloadStatus, only: str) -> Iterator[
     if workload.claims and not workload.has_write_probe:
         yield (
             "Not covered: a hung disk stays invisible without a liveness probe that writes, and hamgr sees none. "
-            "`hamgr doctor` prints one for MariaDB and PostgreSQL."
+            f"`hamgr protect {workload.id} --write-probe` offers one, and states its price."
         )
     yield from describe_failover(workload)
     yield from explain_verdict(verdict)

@@ -8,9 +8,10 @@ from hamgr.api.codes import COMMITS_UNSYNCED
 from hamgr.api.status import Finding, some_of
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import Obj
-from hamgr.protection.commit_sync import mysql, postgres
-from hamgr.protection.commit_sync.launch import Launch, read_launch
-from hamgr.protection.servers import DATABASE_IMAGE, list_servers
+from hamgr.protection.commit_sync import mysql, postgres, redis
+from hamgr.protection.commit_sync.launch import rank_database, read_launch
+from hamgr.protection.known_images import REDIS, identify_image
+from hamgr.protection.servers import list_main_containers
 
 SYNC_UNSEEN = "commit-sync-unseen"
 
@@ -29,11 +30,19 @@ def check_commit_sync(
             return {}
 
     for pod in pods:
-        launches = [(read_launch(pod["spec"], each.spec, read), each.spec) for each in list_servers(pod)]
-        best = max((_rank(*each) for each in launches), default=0)
-        is_database |= best > 0
-        for launch, _ in (each for each in launches if _rank(*each) == best):
-            risks.update((*mysql.find_risks(launch, is_complete=not unread), *postgres.find_risks(launch)))
+        containers = list_main_containers(pod)
+        if not any(each.paths for each in containers):  # without a claim, only a Redis that is the pod's purpose
+            containers = [each for each in containers[:1] if _is_redis(each.spec)]
+        launches = [read_launch(pod["spec"], each.spec, read) for each in containers]
+        ranks = [rank_database(launch, each.spec) for launch, each in zip(launches, containers, strict=True)]
+        is_database |= any(ranks)
+        for container, launch, rank in zip(containers, launches, ranks, strict=True):
+            if rank < max(ranks):
+                continue
+            if not _is_redis(container.spec):
+                risks.update((*mysql.find_risks(launch, is_complete=not unread), *postgres.find_risks(launch)))
+            elif not unread:
+                risks.update(redis.find_risks(launch, container.paths))
     if risks:
         text = (
             f"{name} may lose acknowledged commits in a crash or failover: it has {' and '.join(risks)}. "
@@ -48,8 +57,5 @@ def check_commit_sync(
         yield Finding(SYNC_UNSEEN, text, resource=name)
 
 
-def _rank(launch: Launch, container: Obj) -> int:
-    """Rate how surely the container is the database. A backup sidecar may have the same image and option files."""
-    has_image = bool(DATABASE_IMAGE.search(launch.image))
-    runs_other_program = container.get("command") or not (container.get("args") or ["-"])[0].startswith("-")
-    return 2 if launch.program or (has_image and not runs_other_program) else int(has_image)
+def _is_redis(container: Obj) -> bool:
+    return identify_image(container.get("image", "")).engine == REDIS

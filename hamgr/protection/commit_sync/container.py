@@ -45,9 +45,9 @@ def read_files(spec: Obj, container: Obj, variables: Mapping[str, str], read: Re
         if (target := join_path("/", mount["mountPath"])).startswith(_TOKEN_MOUNTS):
             continue
         part = join_path("/", mount.get("subPath") or expand_references(mount.get("subPathExpr", ""), variables))
-        found = {path: text for path, text in found.items() if not _is_within(path, target)}
+        found = {path: text for path, text in found.items() if not is_within(path, target)}
         for path, text in _list_files(volumes.get(mount["name"], {}), read):
-            if _is_within(path, part):
+            if is_within(path, part):
                 found[join_path(target, posixpath.relpath(path, part))] = text
     return found
 
@@ -56,7 +56,7 @@ def join_path(directory: str, path: str) -> str:
     return posixpath.normpath(posixpath.join(directory, path))
 
 
-def _is_within(path: str, directory: str) -> bool:
+def is_within(path: str, directory: str) -> bool:
     return f"{path}/".startswith(f"{directory.rstrip('/')}/")
 
 

@@ -19,16 +19,19 @@ from hamgr.protection.commit_sync.container import (
     read_files,
     read_variables,
 )
+from hamgr.protection.known_images import DATABASE_IMAGE, MYSQL, POSTGRES, REDIS, identify_image
 
 ARGUMENTS = "its arguments"
-_SERVER = re.compile(r"(mysqld|mariadbd)([-_]safe)?|postgres|postmaster|pg_ctl|run-(mysqld|postgresql)")
+_SERVER = re.compile(r"(mysqld|mariadbd)([-_]safe)?|postgres|postmaster|pg_ctl|run-(mysqld|postgresql)|redis-server")
 _ENTRY_POINT = re.compile(r"(docker-)?entrypoint\.sh|run\.sh")
 _SHELL = re.compile(r"(ba|da|a)?sh|su|runuser")
 _NO_WRAPPERS = frozenset({"echo", "printf", "chown", "chmod", "mkdir", "install", "rm", "pgrep", "pkill", "pidof"})
+_CLIENT = re.compile(r"psql|pg_(?!ctl)\w+|pgbench|(create|drop|vacuum|reindex)(db|user)|which|type|grep|id|killall")
 _QUOTED = r"""'([^']*)'|"((?:\\.|[^"\\])*)\""""
 _TOKEN = re.compile(rf"""#[^\n]*|(?P<end>[\n;&|()])|(?P<word>(?:{_QUOTED}|\\.|[^\s;&|()'"])+)""", re.DOTALL)
 _VARIABLE = re.compile(r"\$(\w+|[@*])|\$\{(\w+|[@*])(?::?[-=]([^}]*))?\}")
 _DEEPEST_SCRIPT, _MOST_COMMANDS = 3, 2000
+_UNKNOWN = "\0"  # stands for a variable that is not in the manifest; no real argument can have it
 
 
 class Setting(NamedTuple):
@@ -47,6 +50,8 @@ class Launch:
     """How a container starts its server.
 
     program: empty if the command does not name the server. named_files: mounted files that a script uses, as with `cp`.
+    other_programs: what runs before or around the server, such as a script's other commands.
+    has_unknown_argument: a script gives the server a variable whose value hamgr cannot see.
     """
 
     image: str
@@ -55,6 +60,15 @@ class Launch:
     variables: Mapping[str, str]
     files: Mapping[str, str]
     named_files: Sequence[str]
+    other_programs: Sequence[str] = ()
+    has_unknown_argument: bool = False
+
+    @property
+    def engine(self) -> str:
+        """That of the program; empty without one."""
+        if self.program == "redis-server":
+            return REDIS
+        return self.program and (POSTGRES if "post" in self.program else MYSQL)
 
     def find_files(self, patterns: Iterable[str]) -> list[str]:
         """Return the mounted files in the order of the patterns, and alphabetically within each."""
@@ -74,14 +88,45 @@ def read_launch(spec: Obj, container: Obj, read: ReadConfigMap) -> Launch:
     ]
     program, arguments = starts[-1]
     used = {path for each in commands if not _find_start(each) for path in re.findall(r"/[\w./*-]+", " ".join(each))}
-    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used))
+    others = [posixpath.basename(each[0]) for each in commands if each and _is_other_program(each)]
+    has_unknown = any(_UNKNOWN in word for word in (*arguments, variables.get("PGDATA", "")))
+    arguments = [word.replace(_UNKNOWN, "") for word in arguments if word != _UNKNOWN]
+    variables = {name: value.replace(_UNKNOWN, "") for name, value in variables.items()}
+    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used), others, has_unknown)
+
+
+def is_server(launch: Launch, container: Obj) -> bool:
+    """Return whether the container starts its image's server, and does not only use the image's tools."""
+    words = [*(container.get("command") or ()), *(container.get("args") or ())]
+    if launch.program or not words or (words[0].startswith("-") and not container.get("command")):
+        return True
+    if words[0].endswith(".conf") and not container.get("command"):  # Redis's entry point adds the program
+        return True
+    return bool(_ENTRY_POINT.fullmatch(posixpath.basename(words[0])) and _find_start(words))
+
+
+def rank_database(launch: Launch, container: Obj) -> int:
+    """Rate how surely the container is the database. A backup sidecar may have the same image and option files."""
+    has_image = bool(DATABASE_IMAGE.search(launch.image) or identify_image(launch.image).rows)
+    return 2 if launch.program or (has_image and is_server(launch, container)) else int(has_image)
+
+
+def select_databases(spec: Obj, containers: Sequence[Obj]) -> list[Obj]:
+    """Return those that are most likely the database; all if hamgr knows none of them."""
+    ranks = [rank_database(read_launch(spec, each, lambda _: {}), each) for each in containers]
+    return [each for each, rank in zip(containers, ranks, strict=True) if rank == max(ranks)]
+
+
+def _is_other_program(words: list[str]) -> bool:
+    name = posixpath.basename(words[0])
+    return not (name.startswith("-") or _SERVER.fullmatch(name) or _ENTRY_POINT.fullmatch(name))
 
 
 def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
     """`postgres` is also a user's name, as in `gosu postgres psql` and `psql -U postgres`."""
     for at, word in enumerate(words):
         name, rest = posixpath.basename(word), words[at + 1 :]
-        if name in _NO_WRAPPERS:
+        if name in _NO_WRAPPERS or _CLIENT.fullmatch(name):
             break
         is_value = "=" in word or (at > 0 and re.fullmatch("-[UudD]", words[at - 1]))
         if is_value or not (_SERVER.fullmatch(name) or _ENTRY_POINT.fullmatch(name)):
@@ -89,7 +134,7 @@ def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
         if name == "pg_ctl":
             options = [value for flag, value in pairwise(rest) if flag == "-o"]
             return ("postgres", [*rest, *" ".join(options).split()]) if {"start", "restart"} & {*rest} else None
-        if not rest or rest[0].startswith(("-", ">", "2>")):
+        if name == "redis-server" or not rest or rest[0].startswith(("-", ">", "2>", _UNKNOWN)):
             return name if _SERVER.fullmatch(name) else "", rest
     return None
 
@@ -117,7 +162,11 @@ def _list_commands(
 
 
 def _expand_variables(word: str, variables: Mapping[str, str]) -> str:
-    return _VARIABLE.sub(lambda used: variables.get(used[1] or used[2]) or used[3] or "", word)[:LONGEST_VALUE]
+    def expand(used: re.Match[str]) -> str:
+        name = used[1] or used[2]
+        return variables.get(name) or used[3] or ("" if name in variables else _UNKNOWN)
+
+    return _VARIABLE.sub(expand, word)[:LONGEST_VALUE]
 
 
 def _find_script(words: list[str], files: Mapping[str, str]) -> tuple[str, list[str]]:

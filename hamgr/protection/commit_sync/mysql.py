@@ -41,8 +41,25 @@ def find_risks(launch: Launch, *, is_complete: bool) -> Iterator[tuple[str, str]
         yield f"log_bin in {settings['log_bin'].source} without sync_binlog", "sync_binlog=1"
 
 
+def find_data_directories(launch: Launch, default: str, *, is_bitnami: bool) -> tuple[list[str], list[str]]:
+    """Return the data directory, and the option files that could move it, whether hamgr has read them or not."""
+    given = {each.name: each.value for each in _list_arguments(launch)}
+    if "datadir" in given:
+        return [given["datadir"]], []
+    if is_bitnami or "no_defaults" in given:  # Bitnami's entry point passes the directory as an argument
+        return [default], []
+    settings = {each.name: each.value for each in _list_settings(launch)}
+    named = [given[name] for name in ("defaults_file", "defaults_extra_file") if name in given]
+    included = [path for text in launch.files.values() for path in re.findall(r"(?m)^\s*!include\w*\s+(\S+)", text)]
+    return [settings.get("datadir", default)], ["/etc/mysql", "/etc/my.cnf", "/etc/my.cnf.d", *named, *included]
+
+
+def _list_arguments(launch: Launch) -> list[Setting]:
+    return [*_list_bitnami_flags(launch), *_parse_arguments(launch.arguments, ARGUMENTS)]
+
+
 def _list_settings(launch: Launch) -> Iterator[Setting]:
-    given = [*_list_bitnami_flags(launch), *_parse_arguments(launch.arguments, ARGUMENTS)]
+    given = _list_arguments(launch)
     options = {each.name: each.value for each in given}
     paths = [*(each for each in launch.find_files(launch.named_files) if each.endswith(".cnf")), *_USUAL_FILES]
     paths.append(options.get("defaults_extra_file", ""))
@@ -64,10 +81,12 @@ def _list_bitnami_flags(launch: Launch) -> Iterator[Setting]:
 
 def _parse_arguments(words: Sequence[str], source: str) -> Iterator[Setting]:
     for word, following in pairwise([*words, "-"]):
-        if word.startswith("--"):
+        if word.startswith("-h"):
+            yield Setting("datadir", word[2:] or following, source)
+        elif word.startswith("--"):
             setting = _parse_option(word[2:], source)
             # The server takes the next word only for an option that requires a value.
-            takes_next = setting.name in ("sync_binlog", "innodb_flush_method", "default_storage_engine")
+            takes_next = setting.name in ("sync_binlog", "innodb_flush_method", "default_storage_engine", "datadir")
             yield setting._replace(value=following) if takes_next and not setting.value else setting
 
 

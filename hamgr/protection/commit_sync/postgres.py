@@ -25,6 +25,21 @@ def find_risks(launch: Launch) -> Iterator[tuple[str, str]]:
             yield str(settings[name]), f"{name}=on"
 
 
+def find_data_directories(launch: Launch, default: str) -> tuple[list[str], list[str]]:
+    """Return where the data may be, and the files that could move it, whether hamgr has read them or not.
+
+    A file's `data_directory` overrides -D, but not the same setting as an argument, so both are returned.
+    """
+    settings = list(_list_settings(launch))
+    in_files = [each.value for each in settings if each.name == "data_directory" and each.source in launch.files]
+    given = {each.name: each.value for each in settings if each.source not in launch.files}
+    paths = [*in_files[-1:], *filter(None, [given.get("data_directory")])] or [default]
+    included = [
+        path for text in launch.files.values() for path in re.findall(r"(?m)^\s*include\w*\W+?(/[^'\s]+)", text)
+    ]
+    return paths, [*filter(None, [given.get("config_file")]), *included]
+
+
 def _list_settings(launch: Launch) -> Iterator[Setting]:
     variables, is_postgres = launch.variables, bool(_POSTGRES.search(launch.program or launch.image))
 

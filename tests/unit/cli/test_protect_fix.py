@@ -2,22 +2,28 @@
 
 import json
 import shlex
+import time
 from contextlib import nullcontext
+from dataclasses import replace
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
+import yaml
 from click.testing import CliRunner
-from fixtures.checked_world import CheckedWorld
+from fixtures.checked_world import READY, CheckedWorld
+from fixtures.old_probes import make_old_probe
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnosis
-from hamgr.cli import protect, protect_fix
-from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET
+from hamgr.cli import _old_probe_files, _restart_wait, protect
+from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import RECREATE
 from hamgr.protection.advice import advise
 from hamgr.protection.workloads import Workload
 
 SERVING = {"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "readyReplicas": 1}
+PING = {"exec": {"command": ["mariadb-admin", "ping"]}, "initialDelaySeconds": 30}
 
 
 @pytest.fixture
@@ -29,7 +35,10 @@ def world(monkeypatch):
     made.deployment["metadata"] |= {"generation": 1, "resourceVersion": "7"}
     status = made.start().settle()
     slow = {"tcpSocket": {"port": 3306}, "initialDelaySeconds": 60}
-    made.spec["containers"][0] |= {"image": "mariadb:10", "command": ["mysqld_safe"], "readinessProbe": slow}
+    made.server = made.spec["containers"][0]
+    made.server |= {"image": "mariadb:10.11", "command": ["mysqld_safe"], "readinessProbe": slow, "livenessProbe": PING}
+    made.server["volumeMounts"] = [{"name": "data", "mountPath": "/var/lib/mysql"}]
+    made.status = status
     made.advice = tuple(advise(Workload(DEPLOYMENT, made.deployment, ())))
     monkeypatch.setattr(protect, "open_as_user", lambda _where: nullcontext(made.kube))
     monkeypatch.setattr(protect, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
@@ -37,7 +46,7 @@ def world(monkeypatch):
     monkeypatch.setattr(protect, "target", lambda _ctx: None)
     monkeypatch.setattr(protect, "confirm", lambda *_: None)
     monkeypatch.setattr(protect, "ask_through", lambda *_: Diagnosis((CheckResult("settings", made.advice),)))
-    monkeypatch.setattr(protect, "published", lambda _store: status)
+    monkeypatch.setattr(protect, "published", lambda _store: made.status)
     monkeypatch.setattr(protect, "fetch_checked", lambda *_: status)
     return made
 
@@ -92,10 +101,6 @@ def test_nothing_restarts_without_the_flag(world, flags, answer, spec):
         ("status", {"replicas": 2, "availableReplicas": 1, "unavailableReplicas": 1}, "a rollout is under way"),
         ("status", {"readyReplicas": 0}, "a pod is not ready"),
         ("metadata", {"generation": 2}, "a rollout is under way"),
-        ("metadata", {"annotations": {"meta.helm.sh/release-name": "shop"}}, "Helm manages it"),
-        ("metadata", {"annotations": {"argocd.argoproj.io/tracking-id": "shop"}}, "Argo CD manages it"),
-        ("metadata", {"labels": {"kustomize.toolkit.fluxcd.io/name": "shop"}}, "Flux manages it"),
-        ("metadata", {"ownerReferences": [{"kind": "MariaDB", "name": "a", "controller": True}]}, "MariaDB a manages"),
     ],
 )
 def test_an_unsafe_patch_is_refused_but_can_be_printed(world, part, change, reason):
@@ -147,11 +152,143 @@ def test_a_workload_that_changes_during_the_question_is_not_patched(world, monke
     assert ("has changed since it was checked" in str(result.exception), patches) == (True, [])
 
 
-def test_a_restart_that_does_not_end_is_an_error_with_the_way_back(world, monkeypatch):
-    monkeypatch.setattr(world.kube, "patch_strategic", lambda *_: world.deployment["status"].update(readyReplicas=0))
-    monkeypatch.setattr(protect_fix, "time", SimpleNamespace(monotonic=iter((0, 1000)).__next__))
+def set_pod(world, name="db-1", *, is_ready=True, restarts=0, running_s=5):
+    """Make it the workload's only pod. running_s: None if its container waits."""
+    started = datetime.fromtimestamp(time.time() - (running_s or 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    state = {"waiting": {}} if running_s is None else {"running": {"startedAt": started}}
+    status = {"containerStatuses": [{"name": "main", "restartCount": restarts, "state": state}]}
+    owner = (
+        {"kind": "ReplicaSet", "name": "db-abc"} if "deploy" in world.name else {"kind": "StatefulSet", "name": "db"}
+    )
+    labels = {"pod-template-hash": "abc", "controller-revision-hash": "old"}
+    metadata = {"name": name, "uid": name, "labels": labels, "ownerReferences": [owner | {"controller": True}]}
+    pod = {"metadata": metadata, "spec": world.spec, "status": status | (READY if is_ready else {})}
+    world.kube.objects[POD.collection("default")] = {"metadata": {}, "items": [pod]}
+    world.deployment["status"]["readyReplicas"] = int(is_ready)
+
+
+def pass_minutes_in_the_wait(monkeypatch, on_sleep=lambda _minutes: None):
+    clock = SimpleNamespace(minutes=0)
+
+    def sleep(_seconds):
+        clock.minutes += 1
+        on_sleep(clock.minutes)
+
+    fake = SimpleNamespace(monotonic=lambda: clock.minutes * 60, sleep=sleep, time=time.time)
+    monkeypatch.setattr(_restart_wait, "time", fake)
+    return clock
+
+
+@pytest.mark.parametrize(("running_s", "minutes", "words"), [(None, 6, "it is down"), (5, 66, "may be recovering")])
+def test_a_wait_that_times_out_advises_no_restart(world, monkeypatch, running_s, minutes, words):
+    monkeypatch.setattr(
+        world.kube, "patch_strategic", lambda *_: set_pod(world, "db-2", is_ready=False, running_s=running_s)
+    )
+    clock = pass_minutes_in_the_wait(monkeypatch)
     error = run_protect(world, "--yes", "--fix")[0].exception
-    assert (error.code, "rollout undo deployment/db" in str(error)) == (Exit.TIMEOUT, True)
+    assert (error.code, clock.minutes, words in str(error)) == (Exit.TIMEOUT, minutes, True)
+    assert [word for word in ("undo", "restart", "fence", "delete") if word in str(error)] == []
+
+
+def test_the_wait_lasts_until_the_leader_has_heard_the_server_of_a_ready_pod(world, monkeypatch):
+    def hear_after_ten_minutes(minutes):
+        if minutes == 10:
+            world.status = replace(world.status, protected=(replace(world.status.protected[0], ready=("db-2",)),))
+
+    monkeypatch.setattr(world.kube, "patch_strategic", lambda *_: set_pod(world, "db-2"))
+    clock = pass_minutes_in_the_wait(monkeypatch, hear_after_ten_minutes)
+    assert (run_protect(world, "--yes", "--fix")[0].exception, clock.minutes) == (None, 10)
+
+
+@pytest.mark.parametrize(
+    ("state", "refusal"),
+    [
+        ({"restarts": 2, "running_s": None}, ""),
+        ({"restarts": 1}, ""),
+        ({"running_s": 60}, ""),  # the kubelet is killing its first start
+        ({"running_s": 20}, "could interrupt a restore"),
+        ({"running_s": None}, "has not started yet"),
+    ],
+)
+def test_an_unready_pod_is_replaced_only_if_the_kubelet_ends_its_starts(world, monkeypatch, state, refusal):
+    set_pod(world, is_ready=False, **state)
+    pass_minutes_in_the_wait(monkeypatch, lambda _minutes: set_pod(world))
+    result, patches = run_protect(world, "--yes", "--fix")
+    assert (len(patches), refusal in str(result.exception)) == (0 if refusal else 1, True)
+
+
+@pytest.mark.parametrize(("revision", "graces"), [("new", [30]), ("old", [])])
+def test_a_stateful_sets_crashing_pod_is_deleted_gracefully_if_it_is_outdated(world, monkeypatch, revision, graces):
+    monkeypatch.setattr(protect, "_await_status", lambda *_: True)
+    make_stateful_set(world)
+    world.status = replace(world.status, protected=(replace(world.status.protected[0], id=world.name),))
+    world.deployment["status"]["updateRevision"] = revision
+    set_pod(world, is_ready=False, restarts=3)
+    pass_minutes_in_the_wait(monkeypatch, lambda _minutes: set_pod(world))
+    assert run_protect(world, "--yes", "--fix")[0].exception is None
+    assert [body["gracePeriodSeconds"] for method, _, body, _ in world.kube.requests if method == "DELETE"] == graces
+
+
+@pytest.mark.parametrize(
+    ("change", "tool"),
+    [
+        ({"annotations": {"meta.helm.sh/release-name": "shop"}}, "Helm"),
+        ({"annotations": {"argocd.argoproj.io/tracking-id": "shop"}}, "Argo CD"),
+        ({"labels": {"kustomize.toolkit.fluxcd.io/name": "shop"}}, "Flux"),
+        ({"ownerReferences": [{"kind": "MariaDB", "name": "a", "controller": True}]}, "MariaDB a"),
+    ],
+)
+def test_a_managed_workload_gets_the_patch_as_yaml_after_the_advice_to_set_recreate(world, change, tool):
+    world.deployment["metadata"] |= change
+    result, patches = run_protect(world, "--yes", "--fix")
+    assert (f"{tool} manages it" in str(result.exception), "startupProbe:" in str(result.exception)) == (True, True)
+    assert patches == []
+    summary = next(line for line in run_protect(world, "--yes")[0].stdout.splitlines() if "Not corrected" in line)
+    assert summary.index("--recreate` first") < summary.index("--fix --dry-run")
+    result, patches = run_protect(world, "--fix", "--dry-run")
+    printed = yaml.safe_load(result.stdout)
+    assert (printed["kind"], printed["spec"].keys(), patches) == ("Deployment", {"strategy", "template"}, [])
+    assert result.stdout.startswith(f"# Run `hamgr protect {world.name} --recreate` first")
+
+
+def read_change(patch):
+    return patch["spec"]["template"]["spec"]["containers"][0]
+
+
+def test_only_its_own_flag_adds_the_write_probe_and_it_states_the_price(world):
+    assert "livenessProbe" not in read_change(*run_protect(world, "--yes", "--fix")[1])
+    result, (patch,) = run_protect(world, "--yes", "--write-probe")
+    assert "d=/var/lib/mysql;" in read_change(patch)["livenessProbe"]["exec"]["command"][2]
+    assert read_change(patch)["startupProbe"]["exec"] == PING["exec"]
+    assert result.output.index("the kubelet kills the server") < result.output.index("The patch is applied")
+
+
+def test_the_write_probe_does_not_replace_a_tcp_probe(world):
+    world.server["livenessProbe"] = {"tcpSocket": {"port": 3306}}
+    result, patches = run_protect(world, "--yes", "--write-probe")
+    assert ("would replace the liveness probe" in str(result.exception), patches) == (True, [])
+
+
+@pytest.mark.parametrize("error", ["", "forbidden"])
+def test_the_old_probes_file_is_removed_after_the_restart_or_its_command_is_printed(world, monkeypatch, error):
+    commands = []
+    monkeypatch.setattr(_old_probe_files, "_run", lambda command: commands.append(command) or error)
+    world.server["livenessProbe"] = make_old_probe("/var/lib/mysql")
+    set_pod(world)
+    result, (patch,) = run_protect(world, "--yes", "--fix")
+    assert (read_change(patch)["livenessProbe"], "hamgr-probe" in json.dumps(patch)) == (None, False)
+    assert list(map(shlex.join, commands)) == [
+        "kubectl -n default exec db-1 -c main -- rm -f /var/lib/mysql/.hamgr-probe"
+    ]
+    assert ("remove it with `kubectl" in result.stderr) is bool(error)
+    assert "may have replaced a TCP, HTTP or gRPC liveness probe" in result.stdout
+
+
+@pytest.mark.parametrize("flags", [["--yes"], ["--yes", "--fix"], ["--fix", "--dry-run"]])
+def test_a_database_outside_its_claim_is_refused_with_the_advice_to_take_a_dump(world, flags):
+    world.server["volumeMounts"][0]["mountPath"] = "/var/lib/mariadb"
+    result, patches = run_protect(world, *flags)
+    assert ("Take a dump before any restart" in str(result.exception), patches) == (True, [])
 
 
 def test_each_of_the_doctors_own_patches_also_sets_recreate(world):

@@ -23,7 +23,8 @@ def test_each_finding_is_declared():
 
 
 def test_each_declared_code_is_used():
-    text = "".join(SOURCE.values()) + '"not-checked" "commits-unsynced"'  # these are used through their constants
+    through_constants = '"not-checked" "commits-unsynced" "data-outside-claim" "data-directory-unsure" "start-killed"'
+    text = "".join(SOURCE.values()) + through_constants
     assert [code for code in CODES if f'"{code}"' not in text] == []
 
 

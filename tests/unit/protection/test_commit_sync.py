@@ -254,3 +254,34 @@ def test_the_incident_says_that_rows_may_be_lost_even_if_the_setting_is_correcte
     assert (incident.data_certain, incident.data[:16], FLUSH in incident.data) == (False, "Rows may be lost", True)
     assert incident.data.startswith(f"Rows may be lost in {name}. ")  # its node has crashed, so there is no "unless"
     assert "No acknowledged write" not in incident.data
+
+
+SYNCED = ["--appendonly", "yes", "--appendfsync", "always"]
+REDIS_FILE = {"/etc/redis.conf": "# appendonly no\nappendonly yes\nappendfsync always\n"}
+
+
+@pytest.mark.parametrize(
+    ("image", "fields", "risk"),
+    [
+        ("redis:7", {}, "appendonly=no in its defaults"),
+        ("redis:7", {"args": SYNCED[:2]}, "appendfsync=everysec"),
+        ("redis:7", {"args": SYNCED}, ""),
+        ("redis:7", shell(f"exec redis-server {' '.join(SYNCED)}"), ""),
+        ("redis:7", {"args": [*SYNCED, "--dir /tmp"]}, "no claim for its directory /tmp"),
+        ("redis:7", {"args": ["/etc/redis.conf"], "files": REDIS_FILE}, ""),
+        ("redis:7", {"args": ["redis-server", "/etc/redis.conf", "--appendfsync", "no"], "files": REDIS_FILE}, "=no"),
+        ("redis:7", {"args": ["redis-server", "/secret/redis.conf"]}, ""),
+        ("bitnami/redis:7.4", {"env": {"REDIS_DATA_DIR": "/data"}}, "appendfsync=everysec"),
+        ("bitnami/redis:7.4", {"env": {"REDIS_DATA_DIR": "/data", "REDIS_EXTRA_FLAGS": "--appendfsync always"}}, ""),
+        ("bitnami/redis:7.4", {"env": {"REDIS_EXTRA_FLAGS": "--appendfsync always"}}, "/bitnami/redis/data"),
+    ],
+)
+def test_a_redis_that_does_not_sync_each_write_to_a_claim_is_reported(image, fields, risk):
+    text = check(image, **fields)
+    assert (risk in text, bool(text)) == (True, bool(risk))
+
+
+def test_a_redis_without_a_claim_is_reported_unless_it_is_a_sidecar():
+    redis, shop = {"name": "redis", "image": "redis:7", "args": SYNCED}, {"name": "shop", "image": "shop"}
+    assert "no claim for its directory /data" in check_pod({"spec": {"containers": [redis, shop]}})
+    assert check_pod({"spec": {"containers": [shop, redis]}}) == ""

@@ -1,0 +1,126 @@
+"""The advice on probes and image tags, and that its patch takes nothing away from a start."""
+
+from copy import deepcopy
+
+import pytest
+from fixtures.old_probes import make_old_probe
+from hamgr_sandbox.plain_workloads import make_deployment
+
+from hamgr.kube.objects import DEPLOYMENT
+from hamgr.protection.advice import advise, combine_patches, merge_changes
+from hamgr.protection.start_probes import measure_start_limit
+from hamgr.protection.workloads import Workload
+
+TCP = {"tcpSocket": {"port": 3306}}
+SOCKET = {"exec": {"command": ["mariadb-admin", "-h", "localhost", "status"]}, "timeoutSeconds": 5}
+PING = {"exec": {"command": ["mariadb-admin", "-h127.0.0.1", "ping"]}, "timeoutSeconds": 5}
+
+
+def make_workload(*sidecars, image="mariadb:11.4", strategy="Recreate", **container):
+    deployment = deepcopy(make_deployment("db", {"image": image, **container}, strategy=strategy)[-1])
+    deployment["metadata"]["namespace"] = "shop"
+    deployment["spec"]["template"]["spec"]["containers"] += sidecars
+    return Workload(DEPLOYMENT, deployment, ())
+
+
+def list_codes(workload):
+    return [each.code for each in advise(workload)]
+
+
+def apply_fix(**container):
+    """Return the patched container's probes, which must leave nothing to advise."""
+    changes = combine_patches(make_workload(**container))[1]["template"]["spec"]["containers"]
+    patched = {key: value for key, value in merge_changes(container, changes[0]).items() if value and "Probe" in key}
+    assert list_codes(make_workload(**patched)) == []
+    return patched
+
+
+@pytest.mark.parametrize(
+    "probes",
+    [
+        {},
+        {"readinessProbe": TCP},
+        {"livenessProbe": TCP | {"initialDelaySeconds": 600}},
+        {"livenessProbe": PING, "startupProbe": PING | {"failureThreshold": 61}},
+        {"livenessProbe": SOCKET, "startupProbe": SOCKET | {"periodSeconds": 30, "failureThreshold": 30}},
+    ],
+)
+def test_a_pod_whose_probes_allow_ten_minutes_gets_no_patch(probes):
+    workload = make_workload(**probes)
+    assert (list_codes(workload), combine_patches(workload)) == ([], ((), {}))
+
+
+@pytest.mark.parametrize("test", [TCP, PING, SOCKET, {"httpGet": {"port": 80}}])
+def test_a_liveness_probe_gets_a_startup_probe_with_its_own_test_and_stays_as_it_is(test):
+    liveness = test | {"initialDelaySeconds": 30}
+    assert list_codes(make_workload(livenessProbe=liveness)) == ["probe-ends-start"]
+    startup = test | {"periodSeconds": 2, "failureThreshold": 1801}
+    assert apply_fix(livenessProbe=liveness) == {"livenessProbe": liveness, "startupProbe": startup}
+
+
+def test_a_startup_probe_keeps_its_delay_and_period_and_gets_a_higher_threshold():
+    startup = PING | {"initialDelaySeconds": 75, "periodSeconds": 30}
+    expected = {"startupProbe": startup | {"failureThreshold": 121}, "livenessProbe": TCP}
+    assert apply_fix(startupProbe=startup, livenessProbe=TCP) == expected
+
+
+@pytest.mark.parametrize("threshold", [3, 1000])
+@pytest.mark.parametrize("liveness", [TCP, PING])
+def test_a_startup_probe_that_passes_on_a_restores_temporary_server_is_not_relied_on(liveness, threshold):
+    probes = {"startupProbe": SOCKET | {"initialDelaySeconds": 75, "failureThreshold": threshold}}
+    (finding,) = advise(make_workload(**probes, livenessProbe=liveness))
+    assert "livenessProbe that can kill a start after 95 s" in finding.text
+    patched = apply_fix(**probes, livenessProbe=liveness)
+    assert patched["startupProbe"]["initialDelaySeconds"] == 75
+    assert measure_start_limit({"image": "mariadb"} | patched)[0] >= 3600
+
+
+def test_a_server_that_has_restarted_gets_an_hour_even_if_it_had_ten_minutes():
+    workload = make_workload(livenessProbe=TCP | {"initialDelaySeconds": 900})
+    pod = workload.template | {"status": {"containerStatuses": [{"name": "main", "restartCount": 1}]}}
+    assert combine_patches(Workload(DEPLOYMENT, workload.obj, (pod,)))[0] == ("probe-ends-start",)
+
+
+def test_a_sidecar_with_the_image_and_the_claim_gets_no_advice():
+    mounts = [{"name": "data", "mountPath": "/data"}]
+    backup = {"name": "backup", "image": "mariadb", "command": ["cron"], "volumeMounts": mounts, "livenessProbe": TCP}
+    assert list_codes(make_workload(backup)) == []
+
+
+def test_the_old_probe_is_removed_and_its_possible_losses_are_named():
+    probes = {"livenessProbe": make_old_probe("/data"), "startupProbe": SOCKET | {"failureThreshold": 100}}
+    (finding,) = advise(make_workload(**probes))
+    assert finding.code == "old-write-probe"
+    assert [words in finding.text for words in ("TCP", "initialDelaySeconds", "/data/.hamgr-probe")] == [True] * 3
+    assert apply_fix(**probes) == {"startupProbe": probes["startupProbe"]}
+
+
+def test_a_command_that_the_old_probe_had_wrapped_is_restored_with_the_longer_timeout():
+    patched = apply_fix(livenessProbe=make_old_probe("/data", wrapped=PING["exec"]["command"]))
+    assert patched["livenessProbe"] == PING | {"timeoutSeconds": 10}
+    assert patched["startupProbe"]["exec"] == PING["exec"]
+
+
+def test_a_users_own_probe_that_writes_stays():
+    own = {"exec": {"command": ["sh", "-c", "dd if=/dev/zero of=/data/.hamgr-probe count=1"]}}
+    assert apply_fix(livenessProbe=own)["livenessProbe"] == own
+
+
+@pytest.mark.parametrize(
+    ("image", "is_unpinned"),
+    [
+        *((each, True) for each in ("mariadb", "mariadb:latest", "mariadb:lts", "mariadb:11", "mysql:8-oracle")),
+        *((each, True) for each in ("postgres:alpine", "registry.example:5000/redis", "bitnami/postgresql:latest")),
+        *((each, False) for each in ("mariadb:11.4", "postgres:17-alpine", "redis:7", "mariadb:latest@sha256:ab")),
+        *((each, False) for each in ("bitnami/mysql:8.4.3-debian-12-r0", "example/shop:latest")),
+    ],
+)
+def test_an_image_whose_tag_can_move_to_another_release_is_named_but_not_patched(image, is_unpinned):
+    workload = make_workload(image=image)
+    assert (list_codes(workload), combine_patches(workload)[0]) == (["image-unpinned"] * is_unpinned, ())
+
+
+def test_a_managed_workload_is_told_to_change_its_manifest():
+    strategy, probe = advise(make_workload(strategy="", livenessProbe=TCP), "Helm")
+    assert "`hamgr protect shop/deployment/db --recreate` first" in strategy.text
+    assert ("--fix --dry-run" in probe.text, "kubectl" in strategy.text + probe.text) == (True, False)
