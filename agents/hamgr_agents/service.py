@@ -2,7 +2,7 @@
 
 What IPaddr2 is in a classic cluster. A pod is reachable through the Service when it carries ``hamgr.io/role: active``
 and is ready; the label is put on one pod at a time, and taken from all others first. Of a promotable set that is the
-promoted instance's; those that serve reads have a label of their own (`reads`).
+promoted instance's, once its server has confirmed the role; those that serve reads have a label of their own (`reads`).
 
 Kubernetes' controllers make the endpoints of a Service that selects pods, and stand still with them. Of a Service
 without a selector the endpoints are made here: clients are then sent on whatever becomes of the controller manager, and
@@ -63,6 +63,7 @@ from hamgr_agents.observation import Due, access, ask_for, look_up, settle, wait
 from hamgr_agents.parked_clients import admit_parked_pods, exclude_parked_pods
 
 _PATIENCE_S = 5.0
+_ASK_AGAIN_S = 0.2
 _SERVES = (PodState.READY, PodState.CUT_OFF)
 
 
@@ -167,9 +168,11 @@ class ServiceAgent(Agent):
             return waiting(error.message)
         if wrong:
             return waiting(wrong)
-        for other in pods:
-            if other is not pod and LABEL_ROLE in labels_of(other):
-                self._cut_off(ctx, other)
+        others = [other for other in pods if other is not pod and LABEL_ROLE in labels_of(other)]
+        if (others or not _is_active(pod)) and (doubt := ctx.why_not_primary(instance, ctx.node)):
+            return Due(doubt, _ASK_AGAIN_S) if ctx.clock() < patience else waiting(doubt)
+        for other in others:
+            self._cut_off(ctx, other)
         if labels_of(pod).get(LABEL_ROLE) != ROLE_ACTIVE:
             activate(via, name, namespace, uid_of(pod), revision_of(pod))
         if judge_pod(pod).state not in _SERVES:
@@ -219,6 +222,8 @@ class ServiceAgent(Agent):
             pod = look_up(ctx, POD, pod_name(_active_instance(ctx), ctx.node), ctx.text("namespace"))
             if pod is None:
                 return ActionResult(Ocf.OK)  # it runs elsewhere by now: the start will say
+            if not _is_active(pod) and (doubt := ctx.why_not_primary(instance_of(pod), ctx.node)):
+                return waiting(doubt)
             labels = {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE}
         wrong = _wrong_selector(ctx, service, labels)
         return waiting(wrong) if wrong else ActionResult(Ocf.OK)

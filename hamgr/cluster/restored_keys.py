@@ -1,4 +1,4 @@
-"""The keys with which a deleted or emptied light store comes back. Pure.
+"""The keys with which a lost light store comes back, and the records that no restored store keeps. Pure.
 
 A daemon's copy may lack the last writes, so it must allow no fence or promotion that the servers have not confirmed.
 """
@@ -38,14 +38,21 @@ def restore_from_memory(copy: Rows, found: Rows, revision: int, node: str, now: 
         rows[CONFIG] = found[CONFIG]
     puts: dict[str, Json] = {DEPOSED: {"node": "", "by": node}}
     for key, row in rows.items():
-        if key.startswith(SETS) and isinstance(value := row.to_entry().value, dict):
-            puts[key] = value | {"alone": value.get("alone") or _UNCONFIRMED, "isolation": None, "handover": None}
-        elif key.startswith(FENCES):
-            with suppress(ValueError):  # no leader resumes what it cannot read
-                if (fence := read_record(row.to_entry().value)).outcome is Outcome.PENDING:
-                    puts[key] = after_failure(fence, reason("store-restored"), now).to_json()
+        if (doubted := distrust_record(key, row.to_entry().value, now)) is not None:
+            puts[key] = doubted
     puts[name_next_event(rows)] = _make_event(f"hamgrd on {node} has restored it from memory", now)
     return _put(rows, puts, revision)
+
+
+def distrust_record(key: str, value: Json, now: float) -> dict[str, Json] | None:
+    """Return a restored record that allows no fence or promotion any more, or None if it can stay as it is."""
+    if key.startswith(SETS) and isinstance(value, dict):
+        return value | {"alone": value.get("alone") or _UNCONFIRMED, "isolation": None, "handover": None}
+    if key.startswith(FENCES):
+        with suppress(ValueError):  # no leader resumes what it cannot read
+            if (fence := read_record(value)).outcome is Outcome.PENDING:
+                return after_failure(fence, reason("store-restored"), now).to_json()
+    return None
 
 
 def restore_from_backup(backup: Revision | None, revision: int, now: float) -> Rows:

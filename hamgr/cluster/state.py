@@ -335,6 +335,11 @@ class ClusterState:
         self._settled_fence[node] = fence_id
         self._write_node(node)
 
+    def void_past_fences(self, node: str) -> None:
+        """Note that the node's recorded fences say nothing about it any more; see `settled_fence`."""
+        self._settled_fence[node] = None
+        self._write_node(node)
+
     def unfence(self, node: str, fence_id: str) -> None:
         """Somebody lets the node take part again after this fence: it may show life only once another leads."""
         self._unfenced[node] = fence_id

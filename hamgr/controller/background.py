@@ -18,6 +18,7 @@ from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.nodes.rejoin import Rejoin
 from hamgr.controller.pods.endings import Endings
 from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.signals.generation import GenerationCopy
 from hamgr.controller.signals.kube_events import KubeEvents
 from hamgr.controller.signals.leader_lease import LeaderLease
 from hamgr.controller.signals.status_map import StatusMap
@@ -43,13 +44,17 @@ class Background:
         *,
         claims: Callable[[Collection[str]], Iterable[Obj]],
         on_source: Callable[[str, bool], None],
+        generations: GenerationCopy | None = None,
     ) -> None:
         """on_stamped: hears that late requests of past leaders are void. claims: those that some resources use.
         on_source: as in `ConfigMapSource`."""
         bare, cluster = deps.executor_deps.kube, deps.executor_deps.cluster
         leads = LeadersGate(leadership.left_s, leadership.confirmed, on_refused=lambda: deps.on_refused("kubernetes"))
         stamps = None if bare is None else bare.behind(leads)
-        self.stamping = Stamping(stamps, deps.cache, cluster, on_stamped, deps.clock, leadership.overlaps_predecessor)
+        self.stamping = Stamping(
+            *(stamps, deps.cache, cluster, on_stamped, deps.clock, leadership.overlaps_predecessor),
+            is_store_current=generations.check if generations else lambda: True,
+        )
         self.gate = replace(leads, closed=self.stamping.why_closed)
         self.kube = None if bare is None else bare.behind(self.gate)
         self.closing = ExitStack()  # for threads of parts that are made later
@@ -70,6 +75,7 @@ class Background:
             self._token,
             deps.now,
             is_light=deps.store.config.in_kubernetes,
+            generations=generations,
         )
         self.copier = Copier(self.kube, settings.namespace, deps.store, settings.account)
         self.attachers = AttacherReplacement(self.kube)

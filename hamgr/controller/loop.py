@@ -19,6 +19,7 @@ from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, KubeChanged, Vacancy
 from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.nodes.leader_choice import has_freer, has_idle_executor
+from hamgr.controller.restore import RestoreCheck
 from hamgr.controller.session import LeaderSession, Loop
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.takeover import Takeover
@@ -63,6 +64,7 @@ class Controller:
             deps.store, settings.node, clock=deps.clock, on_refused=lambda: deps.on_refused("etcd")
         )
         self._takeover = None if deps.lookout is None else Takeover(deps.store, self._leadership, deps.lookout)
+        self._restore_check = RestoreCheck(deps, self._leadership, settings.namespace)
         self._busy = BusyLoop(self._leadership, deps.clock)
         self._events: queue.SimpleQueue[tuple[int, Event | None]] = queue.SimpleQueue()
         self._epoch = 0  # events of an earlier session are dropped
@@ -158,7 +160,7 @@ class Controller:
 
     def _lead(self, session: LeaderSession, events: list[Event]) -> None:
         self._leadership.keep()
-        if self._deps.store.resets != session.resets:
+        if self._deps.store.resets != session.resets or self._restore_check.generations.is_store_behind:
             raise Deposed("the store was restored from a backup: everything is read again")
         if self._blind() and self._others_see():
             why = "it has not reached the Kubernetes API server for too long; a node that can reach it takes over"
@@ -346,13 +348,17 @@ class Controller:
                 self._stays_until = self._busy_at + _STAYS_S
             try:
                 check_format(self._deps.store)  # a newer leader may have migrated it since this daemon started
+                state = self._restore_check.run()
                 records = EtcdRecords(self._deps.store, self._leadership, self._deps.store.limits.fences)
                 fences = records.load()
                 if self._gives_way(fences):
                     self._leadership.resign()
                     return
                 loop = Loop(partial(self._post, self._epoch), self.wake, self._busy.is_busy, self._settled)
-                self._session = LeaderSession(self._settings, self._deps, self._leadership, records, fences, loop)
+                generations = self._restore_check.generations
+                self._session = LeaderSession(
+                    self._settings, self._deps, self._leadership, records, fences, loop, state, generations
+                )
                 self._session.begin()
             except BaseException:
                 self._step_down()

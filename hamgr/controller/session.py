@@ -45,6 +45,7 @@ from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.set_guard.watch import SetWatch
 from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.signals.generation import GenerationCopy
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
 from hamgr.controller.status import protection_alerts
@@ -112,15 +113,20 @@ class LeaderSession:
         records: EtcdRecords,
         past_fences: Sequence[FenceRecord],
         loop: Loop,
+        state: Snapshot | None = None,
+        generations: GenerationCopy | None = None,
     ) -> None:
         """Read everything that is recorded. Nothing has an effect before `begin`.
 
-        past_fences: what `records` has, oldest first. Raises StoreError.
+        past_fences: what `records` has, oldest first. state: the keys below `state/`, if they were just read.
+        Raises StoreError.
         """
         store, post = deps.store, loop.post
         self.resets = store.resets  # of the store, when all was read
-        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE, TEMPLATES, DEPOSED)
-        self._past = Past({prefix: store.read(prefix) for prefix in read}, records, past_fences)
+        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, TEMPLATES, DEPOSED)
+        snapshots = {prefix: store.read(prefix) for prefix in read}
+        snapshots[STATE] = store.read(STATE) if state is None else state
+        self._past = Past(snapshots, records, past_fences)
         leadership.keep()  # in a large cluster each step of the way in takes its time
         self._deps = deps
         self._leadership = leadership
@@ -129,6 +135,7 @@ class LeaderSession:
             *(settings, deps, leadership, lambda stamped: post(LateRequestsVoid(stamped))),
             claims=lambda resources: disks.claims(resources),
             on_source=lambda text, applied: post(SourceJudged(text, applied)),
+            generations=generations,
         )
         self._wake = loop.wake
         self._scheduler = Apart("scheduler", loop.wake, _ANSWER_S)

@@ -65,9 +65,11 @@ class Stamping:
         on_done: Callable[[Stamped], None],
         clock: Callable[[], float] = time.monotonic,
         overlaps_predecessor: Callable[[], bool] = lambda: False,
+        is_store_current: Callable[[], bool] = lambda: True,
     ) -> None:
         """kube: passes the leadership's gate alone. on_done: called once, from a thread of this.
-        overlaps_predecessor: as in `Leadership`."""
+        overlaps_predecessor: as in `Leadership`. is_store_current: if not, this term may change nothing."""
+        self._is_store_current = is_store_current
         self._overlaps_predecessor = overlaps_predecessor
         self._kube = kube
         self._cache = cache
@@ -114,6 +116,8 @@ class Stamping:
         began = self._clock()
         while not self._stopping.is_set():
             try:
+                if not self._is_store_current():
+                    return
                 objects, refused = work.stamp(self._stopping)
             except KubeError as error:
                 log.warning("stamping_not_done_yet", error=error.message)

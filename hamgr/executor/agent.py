@@ -167,6 +167,8 @@ class ActionContext:
     templates: SharedRecord | None = None  # where pod agents keep the template that last served, for each instance
     answers_locally: Callable[[str, str, int], bool | None] = lambda _node, _uid, _port: None
     """By node, pod UID and port: whether a MySQL server answers the hamgrd on its own node; None: unknown."""
+    why_not_primary: Callable[[str, str], str] = lambda _instance, _node: ""
+    """By a set's instance and node: empty if its server has just confirmed that it is the primary, else why not."""
 
     @property
     def number(self) -> int | None:

@@ -36,6 +36,7 @@ from hamgr.executor.agent import (
 )
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
+from hamgr.executor.primary_check import PrimaryCheck
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.executor.sets import PREFIXES, NoRecord, Peer, SharedRecord
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
@@ -177,6 +178,7 @@ class Executor:
         self._recurring: dict[tuple[str, str, int, str], _Recurring] = {}
         self._running: set[_Run] = set()
         self._heard: dict[str, float] = {}  # node: when the last action began in which something there has answered
+        self._primaries = PrimaryCheck(self.look, clock)
         self._ready: deque[_Run] = deque()
         self._thread = threading.Thread(target=self._serve, name="executor", daemon=True)
         self._thread.start()
@@ -437,6 +439,7 @@ class Executor:
         """In a thread of its own: one action from beginning to end."""
         began = time.time()
         status, result = self._outcome(run)
+        self._primaries.note(run.op, result.rc)
         with self._wakeup:
             self._running.discard(run)
             if result.heard:
@@ -619,6 +622,7 @@ class Executor:
             clock=self._clock,
             peers=around.peers(op.resource) if in_set else (),
             peers_of=around.peers,
+            why_not_primary=self._primaries.ask,
             templates=around.templates(op.name),
             record=around.record(op.resource) if in_set else NoRecord(),
         )

@@ -287,6 +287,8 @@ def without_attributes(state: NodeState, instance: str) -> NodeState:
 
 RECORD_LOST = "what was on record of the set was lost"
 """A record's reason for `alone` while its primary is a guess."""
+RESTORED = "restored"
+"""A flag in a record from a backup of the store: another instance may have been promoted since."""
 
 
 def read_primary(record: Mapping[str, Any] | None) -> int | None:
@@ -294,4 +296,4 @@ def read_primary(record: Mapping[str, Any] | None) -> int | None:
     record = record or {}
     number = record.get("master")
     is_guess = record.get("alone") == RECORD_LOST and str(number) not in (record.get("disks") or {})
-    return number if isinstance(number, int) and not is_guess else None
+    return number if isinstance(number, int) and not is_guess and not record.get(RESTORED) else None

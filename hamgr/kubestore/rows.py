@@ -20,7 +20,7 @@ MOST_BYTES = 1_000_000  # a Secret holds 1 MiB
 
 _REMADE = ("status", "activity", "answers/", "responses/", "requests/")  # written again, or their sender times out
 _REFUSED_FIRST = ("config", "answers/", "responses/", "requests/")
-_VITAL = ("fences/", "leader", "deposed", "members/", "format")
+_VITAL = ("fences/", "leader", "deposed", "members/", "format", "state/generation")  # a fence counts as a change
 _SMALL_BYTES = 4096
 _MOST_UNPACKED = 64 * 2**20
 

@@ -33,6 +33,9 @@ LEADER = "leader"
 WRITES = "writes"
 DEPOSED = "deposed"
 """Exists while a leader that was removed before its lease expired may still be within its deadline."""
+GENERATION = "state/generation"
+"""Counts the leaders' changes of records and orders. It goes back only when the store is restored."""
+_COUNTED = ("state/", "fences/", "requests/", "config", "drill")
 DEFAULT_TTL_S = 5
 RENEWALS_PER_TTL = 5
 LAST_LOOK_S = 1.0
@@ -90,6 +93,10 @@ class Leadership:
         """Whether another thread calls `renew` while the store is slow."""
         self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
+        self._resets = 0  # of the store, when this term began
+        self.generation: int | None = None
+        """The value of the key GENERATION. None: this term does not count its writes yet."""
+        self.on_counted: Callable[[int, Mapping[str, Json]], None] = lambda _generation, _puts: None
         self._claim: Json = None
         self._overlap_until: float | None = None  # None: this term has no key DEPOSED
         self._odd: tuple[int, float] | None = (
@@ -138,7 +145,8 @@ class Leadership:
             leader = self._looks.read(LEADER, lambda: self._store.get(LEADER, budget_s=LAST_LOOK_S))
         except StoreError:
             return False
-        return leader is not None and self._is_ours(leader, token) and self.valid()
+        is_same_store = self._store.resets == self._resets
+        return leader is not None and self._is_ours(leader, token) and is_same_store and self.valid()
 
     def campaign(self) -> Token | None:
         """Try to become the leader, without waiting. None: somebody else leads. Raises StoreUnavailable and others."""
@@ -164,6 +172,7 @@ class Leadership:
             self._lease, self._claim, self.kept_at = lease, claim, self._clock()
             self._note_renewal(sent)
             self._token = Token(entry.create_revision)
+            self._resets, self.generation = self._store.resets, None
             self._last_write = result.entries[WRITES].mod_revision
             overlap_s = self._ttl_s + self._store.limits.grace_s
             self._overlap_until = self._clock() + overlap_s if DEPOSED in result.entries else None
@@ -321,6 +330,10 @@ class Leadership:
     def _write(self, puts: Mapping[str, Json | Leased], deletes: Sequence[str], compares: Mapping[str, int]) -> int:
         with self._lock:
             attempt = {"by": self.id, "n": next(self._attempts)}
+            generation = None
+            if self.generation is not None and any(key.startswith(_COUNTED) for key in (*puts, *deletes)):
+                generation = self.generation + 1
+                puts = {**puts, GENERATION: generation}
             while True:
                 token = self._require_token()
                 result = self._store.transact(
@@ -331,7 +344,11 @@ class Leadership:
                     reads=(LEADER, WRITES),
                 )
                 if self._settle(result, token, attempt):
-                    return self._last_write
+                    break
+            if generation is not None:
+                self.generation = generation
+                self.on_counted(generation, puts)
+            return self._last_write
 
     def resign(self) -> None:
         """Hand over at once: delete the leader key (if it is ours) and revoke the lease. Errors of etcd are ignored."""
@@ -386,6 +403,9 @@ class Leadership:
         if writes.value == attempt:
             self._last_write = writes.mod_revision
             return True
+        if writes.mod_revision < self._last_write:  # a backup of this very term has our key too
+            self._step_down()
+            raise Deposed("the store was restored from a backup: everything is read again")
         if writes.mod_revision == self._last_write:
             raise CompareFailed("a key was changed by somebody else in the meantime: read it again and repeat")
         self._last_write = writes.mod_revision

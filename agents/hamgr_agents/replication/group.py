@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from hamgr.executor.sets import RESTORED
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.recovery import loss_order
@@ -113,7 +114,9 @@ class Group:
 
         def changed(value: dict[str, Any]) -> dict[str, Any]:
             self.admit("the set's record", _RECORD_S)
-            return {**value, **change(from_json(value)).to_json()}
+            merged = {**value, **change(from_json(value)).to_json()}
+            merged.pop(RESTORED, None)  # `from_json` has dropped what the backup said of roles
+            return merged
 
         return from_json(self.shared.update(changed))
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
-from hamgr.executor.sets import RECORD_LOST
+from hamgr.executor.sets import RECORD_LOST, RESTORED
 from hamgr_agents.replication.gtid import Position, Writers, is_mark, position, writers
 from hamgr_agents.replication.settings import server_id
 
@@ -132,6 +132,19 @@ class SetRecord:
         """``master`` has that on its disk, if it still is the master."""
         return replace(self, reached=self.reached.joined(state)) if self.master == master else self
 
+    def without_roles(self) -> SetRecord:
+        """Return what holds of a record from a backup. As without any record, the servers show who the primary is.
+
+        A copy of the data that was unfit then stays unfit, until it turns out to have been replaced.
+        """
+        return SetRecord(
+            term=self.term,
+            disabled_events=self.disabled_events,
+            incomplete=self.incomplete,
+            excluded=self.excluded,
+            unsynced=self.unsynced,
+        )
+
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
         """``number`` takes writes, and this did not know so. Nobody has to rejoin for that; each of the others may have
         acknowledged something, until it turns out that it has not."""
@@ -150,7 +163,8 @@ class SetRecord:
     def presumed(self, master: int, numbers: Iterable[int]) -> SetRecord:
         """Return a record in place of a lost one. Nobody is promoted on it until all instances have been compared."""
         told = dict.fromkeys(set(numbers) - {master}, master)
-        return SetRecord(master, self.term + 1, frozenset(told), LOST, told=told)
+        guess = SetRecord(master, self.term + 1, frozenset(told), LOST, told=told)
+        return self._carried_on(guess, master)
 
     def promoted(
         self,
@@ -341,7 +355,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
     try:
         handover = value.get("handover")
         master, isolation = value.get("master"), value.get("isolation")
-        return SetRecord(
+        record = SetRecord(
             master=None if master is None else int(master),
             term=int(value.get("term") or 0),
             armed=frozenset(int(n) for n in value.get("armed") or []),
@@ -369,3 +383,4 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read ({error}): correct or delete it") from error
+    return record.without_roles() if value.get(RESTORED) else record

@@ -399,6 +399,8 @@ def tend_replica(group: Group, since: Since) -> State:
             if seen.jumped and seen.replication is not None:
                 session.run("STOP SLAVE SQL_THREAD")
             session.run(SET_GUARD)
+    if record.master is None and record.term:
+        return State("waits until the primary is known: the store was restored", "the primary is not known yet")
     if record.master is None:
         return State("waits for the first promotion", "no instance was promoted yet")
     if record.master == group.me:

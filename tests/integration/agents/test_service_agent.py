@@ -77,6 +77,20 @@ def test_clients_stay_where_they_are_while_nobody_knows_who_is_promoted(
     assert AGENT.perform("monitor", on_n2).reason == "no instance of db is promoted on n2"
 
 
+def test_writers_stay_where_they_are_while_the_recorded_primary_does_not_confirm_its_role(world, context, monkeypatch):
+    monkeypatch.setattr("hamgr_agents.service._PATIENCE_S", 0.3)
+    add_service(world, SELECTOR)
+    add_pod(world, "n1", "1", **{"hamgr.io/role": "active"})
+    add_pod(world, "n2", "0")
+    outdated = (Peer("db:0", 0, "n2", PROMOTED), Peer("db:1", 1, "n1", UNPROMOTED))
+    ctx = replace(context("ip", "n2", **PARAMS), peers_of=lambda _: outdated)
+    result = AGENT.perform("start", replace(ctx, why_not_primary=lambda instance, _node: f"{instance} is a replica"))
+    assert (result.waiting, result.reason) == (True, "db:0 is a replica")
+    assert (role(world, "1-n1"), role(world, "0-n2")) == ("active", None)
+    assert AGENT.perform("start", ctx).rc is Ocf.OK
+    assert (role(world, "1-n1"), role(world, "0-n2")) == (None, "active")
+
+
 def test_of_a_service_without_a_selector_the_endpoints_are_made_here(world: ScriptedCluster, context: Context) -> None:
     """So they do not stand still with the controller manager, nor go when Kubernetes loses sight of a node."""
     spec = {"ports": [{"name": "sql", "port": 3306, "targetPort": 3307}]}
