@@ -8,38 +8,47 @@ from contextlib import suppress
 
 import click
 
+from hamgr.api.codes import START_KILLED
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
 from hamgr.cli.exits import CommandError
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import condition
 from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, labels_of, name_of, uid_of
+from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of, is_ready
 from hamgr.protection.servers import count_restarts, list_main_containers
-from hamgr.protection.start_probes import LONG_START_S, measure_start_limit
+from hamgr.protection.start_probes import LONG_START_S
 from hamgr.protection.workloads import Workload
 
 _START_S = 300
 _LOOK_S = 0.5
+_CLOCK_STEP_S = 1  # of the times in a pod's status
 
 
-def explain_restart_risk(pod: Obj, now: float) -> str:
-    """Return why a pod that does not serve must not be replaced now, or "" if the kubelet is ending its starts anyway.
+def explain_restart_risk(pod: Obj, *, is_unanswered: bool = False) -> str:
+    """Return why the pod must not be replaced now, or "". is_unanswered: its server is known not to have answered yet.
 
     A first start may be loading a dump. After an interruption, the next start would serve only a part of it.
     """
     servers = list_main_containers(pod)
-    if any(each.restarts or each.last_exit for each in servers):
+    if (is_ready(pod) and not is_unanswered) or any(each.restarts or each.last_exit for each in servers):
         return ""
-    running = [(each, since) for each in servers if (since := each.running_since) is not None]
-    if not running:
+    starts = [since for each in servers if (since := each.running_since) is not None]
+    if not starts:
         return f"pod {name_of(pod)} is not ready and has not started yet, so wait for that first"
-    if any(now - since >= measure_start_limit(each.spec)[0] for each, since in running):
+    was_ready = parse_time(condition(pod, "Ready").get("lastTransitionTime")) > max(starts) + _CLOCK_STEP_S
+    if was_ready and not is_unanswered:
         return ""
     return (
-        f"pod {name_of(pod)} is not ready in its first start, and a restart could interrupt a restore or a crash "
-        "recovery. Wait until it serves"
+        f"pod {name_of(pod)} is still in its first start, and a restart could interrupt a restore or a crash "
+        "recovery. Wait until it serves, or until the kubelet has restarted it"
     )
+
+
+def is_start_killed(status: StatusDoc, name: str) -> bool:
+    return any(each.code == START_KILLED and each.resource == name for each in status.found)
 
 
 def is_starting(status: StatusDoc, name: str) -> bool:
@@ -96,7 +105,7 @@ def _delete_crashing_pods(kube: Kube, workload: Workload) -> None:
     revision = workload.obj["status"].get("updateRevision")
     for pod in workload.pods:
         is_outdated = labels_of(pod).get("controller-revision-hash") != revision
-        if is_outdated and not (is_ready(pod) or is_terminating(pod) or explain_restart_risk(pod, time.time())):
+        if is_outdated and not (is_ready(pod) or is_terminating(pod) or explain_restart_risk(pod)):
             click.echo(f"Deleting pod {name_of(pod)}: it is not ready, so its StatefulSet would wait for it.", err=True)
             with suppress(NotFound, Conflict):
                 kube.delete(POD.path(name_of(pod), workload.namespace), uid=uid_of(pod), grace=grace_of(pod))

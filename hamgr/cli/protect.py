@@ -18,7 +18,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdict, Verdicts
-from hamgr.cli._restart_wait import is_starting, list_pods
+from hamgr.cli._restart_wait import list_pods
 from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, open_store, target
@@ -155,7 +155,7 @@ def _apply_with_fix(kube: Kube, patch: Patch, fix: Fix) -> None:
     """Send the patch only to the workload for which it was made: it may have changed while the questions waited."""
     now = _read_object(kube, fix.name, "")[1]
     current = _prepare_fix(kube, fix.name, fix.kind, now, adds_write_probe=fix.adds_write_probe)
-    replace(current, starting=fix.starting).check(is_dry_run=False)
+    replace(current, status=fix.status).check(is_dry_run=False)
     if all(now["metadata"].get(key) == fix.obj["metadata"].get(key) for key in ("uid", "generation")):
         metadata = patch.body["metadata"] | {"resourceVersion": now["metadata"]["resourceVersion"]}
         with suppress(Conflict):
@@ -233,7 +233,7 @@ def protect(
             diagnosis = open_preview(kube, where).diagnose_workload(order)
         else:
             diagnosis = ask_through(store, order, DIAGNOSIS_S)
-            offer = replace(offer, starting=is_starting(published(store), name))
+            offer = replace(offer, status=published(store))
             if own := rehearse_as_caller(where, diagnosis.findings):
                 diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(own))))
         click.echo(f"{_render_problems(diagnosis, offer)}\n", err=True)

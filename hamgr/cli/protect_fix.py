@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import yaml
@@ -13,7 +12,7 @@ from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
-from hamgr.cli._restart_wait import await_new_pods, explain_restart_risk
+from hamgr.cli._restart_wait import await_new_pods, explain_restart_risk, is_start_killed, is_starting
 from hamgr.cli.exits import CommandError
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.gateway import Kube
@@ -50,7 +49,7 @@ _CHANGES = {
 class Fix:
     """name: the workload's in the status. adds_write_probe: the user has asked for it.
 
-    starting: whether hamgr's leader still waits for the first answer of a server whose pod may be Ready.
+    status: the leader's, if hamgr is installed. It knows whether the server of a Ready pod is still starting.
     """
 
     name: str
@@ -59,7 +58,7 @@ class Fix:
     pods: tuple[Obj, ...] = ()
     adds_write_probe: bool = False
     get_config_map: GetConfigMap | None = None
-    starting: bool = False
+    status: StatusDoc = field(default_factory=lambda: StatusDoc(""))
 
     @cached_property
     def _workload(self) -> Workload:
@@ -97,7 +96,7 @@ class Fix:
 
     @property
     def _is_down(self) -> bool:
-        return self.starting or not all(map(is_ready, self.pods))
+        return is_starting(self.status, self.name) or not all(map(is_ready, self.pods))
 
     @property
     def _replicas(self) -> int:
@@ -246,5 +245,7 @@ class Fix:
             return "a rollout is under way, so wait for that first"
         if not self.pods and status.get("readyReplicas", 0) != self._replicas:
             return "a pod is not ready, so wait for that first"
-        suspects = (pod for pod in self.pods if self.starting or not is_ready(pod))
-        return next(filter(None, (explain_restart_risk(pod, time.time()) for pod in suspects)), "")
+        if is_start_killed(self.status, self.name):
+            return ""
+        is_unanswered = is_starting(self.status, self.name)
+        return next(filter(None, (explain_restart_risk(pod, is_unanswered=is_unanswered) for pod in self.pods)), "")

@@ -15,7 +15,7 @@ from hamgr.kube.objects import Obj, listed_in
 from hamgr.protection.commit_sync import mysql, postgres
 from hamgr.protection.commit_sync.container import is_within, join_path
 from hamgr.protection.commit_sync.launch import Launch, is_server, read_launch
-from hamgr.protection.known_images import MYSQL, POSTGRES, Image, KnownImage, identify_image
+from hamgr.protection.known_images import DATABASE_IMAGE, MYSQL, POSTGRES, Image, KnownImage, identify_image
 
 ANNOTATION_DIRECTORY = "hamgr.io/data-directory"
 """On a protected object: its server's data directory, in place of the one that hamgr would find."""
@@ -77,6 +77,8 @@ class PodDisks:
         unread: set[str] = set()
         launch = read_launch(self.pod.get("spec") or {}, container, lambda name: self._read(name, unread))
         engine = image.engine or launch.engine
+        if not engine and self.declared and DATABASE_IMAGE.search(launch.image):
+            engine = MYSQL  # with the annotation, the engines do not differ
         if engine not in (MYSQL, POSTGRES) or not is_server(launch, container):
             return None
         candidates = []

@@ -64,9 +64,12 @@ def _may_pass_early(container: Obj) -> bool:
 
     An image's entry point loads a dump or upgrades the data with a temporary server, which has only a Unix socket.
     """
-    over_tcp = _OVER_TCP.get(identify_image(container.get("image", "")).engine)
+    image = identify_image(container.get("image", ""))
+    over_tcp = _OVER_TCP.get(image.engine)
     if over_tcp is None:
         return False
+    if image.rows[0].is_bitnami:  # its temporary server also listens on the loopback address
+        return "exec" in container["startupProbe"] and "exec" not in container["livenessProbe"]
 
     def needs_port(probe: Obj) -> bool:
         return "exec" not in probe or bool(over_tcp.search(" ".join(probe["exec"].get("command") or ())))

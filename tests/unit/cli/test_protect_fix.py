@@ -16,6 +16,7 @@ from fixtures.old_probes import make_old_probe
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnosis
+from hamgr.api.status import Finding
 from hamgr.cli import _old_probe_files, _restart_wait, protect
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import RECREATE
@@ -152,11 +153,17 @@ def test_a_workload_that_changes_during_the_question_is_not_patched(world, monke
     assert ("has changed since it was checked" in str(result.exception), patches) == (True, [])
 
 
-def set_pod(world, name="db-1", *, is_ready=True, restarts=0, running_s=5):
+def set_pod(world, name="db-1", *, is_ready=True, restarts=0, running_s=5, unready_s=None):
     """Make it the workload's only pod. running_s: None if its container waits."""
-    started = datetime.fromtimestamp(time.time() - (running_s or 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    state = {"waiting": {}} if running_s is None else {"running": {"startedAt": started}}
+
+    def format_time(ago_s):
+        return datetime.fromtimestamp(time.time() - (ago_s or 0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+    state = {"waiting": {}} if running_s is None else {"running": {"startedAt": format_time(running_s)}}
     status = {"containerStatuses": [{"name": "main", "restartCount": restarts, "state": state}]}
+    status["conditions"] = [
+        {"type": "Ready", "status": "False", "lastTransitionTime": format_time(unready_s or running_s)}
+    ]
     owner = (
         {"kind": "ReplicaSet", "name": "db-abc"} if "deploy" in world.name else {"kind": "StatefulSet", "name": "db"}
     )
@@ -174,7 +181,7 @@ def pass_minutes_in_the_wait(monkeypatch, on_sleep=lambda _minutes: None):
         clock.minutes += 1
         on_sleep(clock.minutes)
 
-    fake = SimpleNamespace(monotonic=lambda: clock.minutes * 60, sleep=sleep, time=time.time)
+    fake = SimpleNamespace(monotonic=lambda: clock.minutes * 60, sleep=sleep)
     monkeypatch.setattr(_restart_wait, "time", fake)
     return clock
 
@@ -205,16 +212,30 @@ def test_the_wait_lasts_until_the_leader_has_heard_the_server_of_a_ready_pod(wor
     [
         ({"restarts": 2, "running_s": None}, ""),
         ({"restarts": 1}, ""),
-        ({"running_s": 60}, ""),  # the kubelet is killing its first start
-        ({"running_s": 20}, "could interrupt a restore"),
+        ({"running_s": 600, "unready_s": 60}, ""),
+        ({"running_s": 600}, "could interrupt a restore"),
         ({"running_s": None}, "has not started yet"),
     ],
 )
-def test_an_unready_pod_is_replaced_only_if_the_kubelet_ends_its_starts(world, monkeypatch, state, refusal):
+def test_an_unready_pod_is_replaced_unless_it_is_in_its_first_start(world, monkeypatch, state, refusal):
     set_pod(world, is_ready=False, **state)
     pass_minutes_in_the_wait(monkeypatch, lambda _minutes: set_pod(world))
     result, patches = run_protect(world, "--yes", "--fix")
     assert (len(patches), refusal in str(result.exception)) == (0 if refusal else 1, True)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_ready_pod_whose_server_has_not_answered_is_replaced_only_if_its_start_is_killed(
+    world, monkeypatch, is_killed
+):
+    set_pod(world, running_s=600)
+    answering = world.status
+    starting = replace(answering.protected[0], starting_since="2027-01-04T10:00:00Z")
+    killed = [Finding("start-killed", "", resource=world.name)] * is_killed
+    world.status = replace(answering, protected=(starting,)).with_more(killed)
+    pass_minutes_in_the_wait(monkeypatch, lambda _minutes: setattr(world, "status", answering))
+    result, patches = run_protect(world, "--yes", "--fix")
+    assert (len(patches), "first start" in str(result.exception)) == (int(is_killed), not is_killed)
 
 
 @pytest.mark.parametrize(("revision", "graces"), [("new", [30]), ("old", [])])
@@ -261,6 +282,14 @@ def test_only_its_own_flag_adds_the_write_probe_and_it_states_the_price(world):
     assert "d=/var/lib/mysql;" in read_change(patch)["livenessProbe"]["exec"]["command"][2]
     assert read_change(patch)["startupProbe"]["exec"] == PING["exec"]
     assert result.output.index("the kubelet kills the server") < result.output.index("The patch is applied")
+
+
+def test_the_annotation_that_the_refusal_names_allows_the_write_probe_for_another_image(world):
+    world.server |= {"image": "percona:8", "command": None}
+    assert "hamgr.io/data-directory" in str(run_protect(world, "--yes", "--write-probe")[0].exception)
+    world.deployment["metadata"]["annotations"] = {"hamgr.io/data-directory": "/var/lib/mysql/db"}
+    (patch,) = run_protect(world, "--yes", "--write-probe")[1]
+    assert "d=/var/lib/mysql/db;" in read_change(patch)["livenessProbe"]["exec"]["command"][2]
 
 
 def test_the_write_probe_does_not_replace_a_tcp_probe(world):

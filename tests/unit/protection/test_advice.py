@@ -124,3 +124,8 @@ def test_a_managed_workload_is_told_to_change_its_manifest():
     strategy, probe = advise(make_workload(strategy="", livenessProbe=TCP), "Helm")
     assert "`hamgr protect shop/deployment/db --recreate` first" in strategy.text
     assert ("--fix --dry-run" in probe.text, "kubectl" in strategy.text + probe.text) == (True, False)
+
+
+def test_bitnamis_temporary_server_also_passes_a_startup_probe_on_the_loopback_address():
+    probes = {"startupProbe": PING | {"failureThreshold": 100}, "livenessProbe": TCP}
+    assert list_codes(make_workload(image="bitnami/mariadb:11.4", **probes)) == ["probe-ends-start"]
