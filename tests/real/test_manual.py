@@ -213,9 +213,14 @@ def test_the_guide_installs_it_again_and_protects_the_database(cluster, reader):
     reader.run(INSTALL, "upgrade --install")
     assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb")
     assert "delivered" in reader.run(INSTALL, "alert test")
+    server = {"name": "mariadb", "livenessProbe": {"tcpSocket": {"port": 3306}, "initialDelaySeconds": 30}}
+    patch = json.dumps({"spec": {"template": {"spec": {"containers": [server]}}}})
+    cluster.kubectl("patch", "deployment/mariadb", "--namespace=shop", f"--patch={patch}")
+    cluster.kubectl("rollout", "status", "deployment/mariadb", "--namespace=shop")
+    cluster.await_whole(1)
     with cluster.writing_rows("mariadb"):
         reader.run(PROTECT, "--fix")
-    assert "livenessProbe" in cluster.find_database()["spec"]["containers"][0]
+    assert "startupProbe" in cluster.find_database()["spec"]["containers"][0]
     cluster.await_whole(1)
 
 

@@ -22,6 +22,7 @@ def test_all_patches_cost_one_restart(tmp_path):
     spec["template"]["spec"]["terminationGracePeriodSeconds"] = 3
     (container,) = spec["template"]["spec"]["containers"]
     container["readinessProbe"] = {"tcpSocket": {"port": 3306}, "periodSeconds": 11}
+    container["livenessProbe"] = {"tcpSocket": {"port": 3306}, "initialDelaySeconds": 30}
     seen, done = [], threading.Event()
 
     def watch_pods():
@@ -44,7 +45,7 @@ def test_all_patches_cost_one_restart(tmp_path):
             finally:
                 done.set()
                 watcher.join()
-        assert "Corrected: rolling-update, ignores-sigterm, readiness-delay, no-write-probe." in report
+        assert "Corrected: rolling-update, ignores-sigterm, readiness-delay, probe-ends-start." in report
         assert "Can fail over: yes" in report
         new = cluster.find_user(claim)
         assert (set().union(*seen), max(map(len, seen))) == ({old, uid_of(new)}, 1)

@@ -4,7 +4,6 @@ The disks take 5 s to detach and 5 s to attach, and the kubelets and grace perio
 stories print their clients' outages. Timelines go to build/sick-nodes.
 """
 
-import re
 import time
 from contextlib import ExitStack
 
@@ -23,7 +22,7 @@ from fixtures.story_databases import MARIADB_PORT, MariaDB, Postgres, make_postg
 
 from hamgr.api.incident import seconds
 from hamgr.kube.objects import NETWORK_POLICY, name_of, uid_of
-from hamgr.protection.write_probe import FILE
+from hamgr.protection.write_probe import STALL_S
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -135,22 +134,21 @@ def test_a_database_with_a_probe_that_inserts_leaves_a_hung_disk_and_its_neighbo
 
 
 @story(DISKS)
-def test_databases_with_the_probe_that_the_doctor_prints_leave_hung_disks(stage):
+def test_databases_with_the_write_probe_leave_hung_disks(stage):
     cluster = stage.cluster
-    both = stage.add(MariaDB, "hung-mariadb", stage.first, **CONNECTING), stage.add(Postgres, "hung-pg", stage.first)
+    both = (
+        stage.add(MariaDB, "hung-mariadb", stage.first, patched_by="--write-probe", **CONNECTING),
+        stage.add(Postgres, "hung-pg", stage.first, patched_by="--write-probe"),
+    )
     yield both
-    said, old = cluster.run_plugin("doctor", check=False), [uid_of(each.pod) for each in both]
-    for each in both:
-        cluster.run_shell(re.search(rf"`(kubectl [^`]* {each.name} [^`]*{FILE}[^`]*)`", said)[1])
-    stage.until(lambda: all(each.is_ready() and uid_of(each.pod) not in old for each in both), "the rollouts end")
-    stage.until(lambda: all(FILE in each.run("ls -a /data /var/lib/mysql; true") for each in both), "the probes run")
-    assert [each.node for each in both] == [stage.first] * 2
     with hanging_disks(cluster, [each.claim for each in both]):
         hung_at = time.time()
+        time.sleep(STALL_S)
+        assert [stage.list_acts(each) for each in both] == [[], []]
         check_recovery(stage, both)
     for each in both:
         check_one_move(stage, each, "unkillable")
-        assert find_first_detach(stage, each) > hung_at + GRACE_S
+        assert find_first_detach(stage, each) > hung_at + STALL_S + GRACE_S
 
 
 @story(DISKS)
