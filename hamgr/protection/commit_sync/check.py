@@ -11,7 +11,7 @@ from hamgr.kube.objects import Obj
 from hamgr.protection.commit_sync import mysql, postgres, redis
 from hamgr.protection.commit_sync.launch import rank_database, read_launch
 from hamgr.protection.known_images import REDIS, identify_image
-from hamgr.protection.servers import list_main_containers
+from hamgr.protection.servers import list_main_containers, list_servers
 
 SYNC_UNSEEN = "commit-sync-unseen"
 
@@ -30,9 +30,8 @@ def check_commit_sync(
             return {}
 
     for pod in pods:
-        containers = list_main_containers(pod)
-        if not any(each.paths for each in containers):  # without a claim, only a Redis that is the pod's purpose
-            containers = [each for each in containers[:1] if _is_redis(each.spec)]
+        # Without a claim, only a Redis that is the pod's first container counts. Another is probably a cache.
+        containers = list_servers(pod) or [each for each in list_main_containers(pod)[:1] if _is_redis(each.spec)]
         launches = [read_launch(pod["spec"], each.spec, read) for each in containers]
         ranks = [rank_database(launch, each.spec) for launch, each in zip(launches, containers, strict=True)]
         is_database |= any(ranks)
