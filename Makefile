@@ -214,7 +214,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/images/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
+bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/images/failover.svg (root; about an hour; BENCH_ARGS=--resume continues)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-short
@@ -225,6 +225,10 @@ bench-short: setup-real setup-classic ## weekly in CI: each benchmark at its sma
 .PHONY: bench-resets
 bench-resets: setup ## the resetter's idle cost, and its time for 5,000 connections among 100,000 (root; one minute)
 	@$(BIN)/python bench/resets.py $(BENCH_ARGS)
+
+.PHONY: bench-recovery
+bench-recovery: setup ## MariaDB's crash recovery and throughput at 150 IOPS, with each setting that bounds it (root, cgroup v1, 18 GB; 5 minutes)
+	@$(BIN)/python bench/recovery.py $(BENCH_ARGS)
 
 .PHONY: bench-replication
 bench-replication: ## sysbench on a plain server, a stock pair and hamgr's pair, and a crash under load (root; about 20 minutes)

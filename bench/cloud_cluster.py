@@ -13,8 +13,9 @@ from typing import Any, TypeVar
 
 import pymysql
 import yaml
-from cloud_plan import ETCD, STORAGE_S, Setup
+from cloud_plan import ETCD, LARGE_SYSTEMS, STORAGE_S, Setup
 from cloud_pool import PoolWriter
+from hamgr_sandbox.busy import LARGE_OPTIONS
 from hamgr_sandbox.chart import NAMESPACE, apply_objects, install_chart, run_plugin
 from hamgr_sandbox.chart_etcd import ChartEtcd
 from hamgr_sandbox.cluster import Sandbox
@@ -63,8 +64,13 @@ def make_deployment(system: str) -> list[Obj]:
     text = (EXAMPLES / "mariadb-deployment.yaml").read_text().replace(": mariadb\n", f": {system}\n")
     claim, deployment, service = yaml.safe_load_all(text.replace("mariadb-data", f"{system}-data"))
     pod = deployment["spec"]["template"]["spec"]
-    if system == "protected":
+    if system == "protected" or system in LARGE_SYSTEMS:
         deployment["metadata"]["labels"] = {"hamgr.io/protect": "true"}
+    if system in LARGE_SYSTEMS:  # they stay together, and share each crash
+        pod["containers"][0]["args"] = [*LARGE_OPTIONS, *LARGE_SYSTEMS[system]]
+        selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": list(LARGE_SYSTEMS)}]}
+        wish = {"weight": 100, "podAffinityTerm": {"topologyKey": "kubernetes.io/hostname", "labelSelector": selector}}
+        pod["affinity"] = {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [wish]}}
     if system in _BASELINES:  # they start on one node, and share its crash
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]}
         preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]}
@@ -122,6 +128,7 @@ class CloudCluster(DemoCluster):
             more = ["--set=replaceAttacher=true,attacherLease=attacher"] if self.setup.has_attacher_pod else []
             more += [f"--set=fencing.wait={self.setup.wait}"] if self.setup.wait else []
             more += ["--set=resetConnections=true"] if self.setup.resets_connections else []
+            more += ["--set=protectOnly=true"] if self.setup.protects_only else []
             install_chart(self.sandbox, f"--set=etcd.size=1Gi,profile={self.setup.profile}", *more)
             wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
             say("hamgr is installed")

@@ -7,6 +7,11 @@ from typing import NamedTuple
 
 STORAGE_S = 5.0  # to detach, and again to attach
 REGISTRY_MBITS = 100
+LARGE_SYSTEMS = {
+    "large": (),
+    "large-tuned": ("--innodb-max-dirty-pages-pct=10", "--innodb-buffer-pool-load-at-startup=OFF"),
+}
+"""The busy databases on slow disks, with their further options."""
 MODES = ("pair", "adopted", "protected")
 
 
@@ -18,9 +23,11 @@ class Setup(NamedTuple):
     has_attacher_pod: bool = False
     wait: str = ""
     resets_connections: bool = False
+    protects_only: bool = False
 
 
 ETCD, LIGHT, PLAIN = Setup("etcd"), Setup("light"), Setup("", 2)
+README = Setup("light", resets_connections=True, protects_only=True)  # the values that the doctor suggests
 
 
 class Case(NamedTuple):
@@ -57,6 +64,8 @@ CASES = {
     "light": Case("Protected, light profile", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
     "attacher": Case("Protected, the only attacher dies too", Setup("light", 2, has_attacher_pod=True), versus="light"),
+    "large": Case("Protected, large and busy", README, "large"),
+    "large-tuned": Case("Large and busy, with the guide's settings", README, "large-tuned", versus="large"),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "plain": Case("Plain Deployment", PLAIN, "plain", stays_down=True),
 }
@@ -66,13 +75,14 @@ CHARTED = ("pair", "protected", "attacher", "plain")  # the others are only in t
 def plan_faults(missing: dict[str, int]) -> Iterator[tuple[str, ...]]:
     """Yield the cases of each fault. missing: how many runs each case lacks.
 
-    The cases of one database take turns. The two baselines share a crash.
+    The cases of one database take turns. The two baselines share a crash, and so do the large databases.
     """
     groups: dict[tuple[Setup, str], list[str]] = {}
     for name in missing:
         case = CASES[name]
-        groups.setdefault((case.setup, "" if case.setup == PLAIN else case.system), []).append(name)
-    for (setup, _), names in groups.items():
+        shares_crash = case.setup == PLAIN or case.system in LARGE_SYSTEMS
+        groups.setdefault((case.setup, "" if shares_crash else case.system), []).append(name)
+    for (_, system), names in groups.items():
         for number in range(max(missing[name] for name in names)):
             due = tuple(name for name in names if number < missing[name])
-            yield from [due] if setup == PLAIN else ((name,) for name in due)
+            yield from ((name,) for name in due) if system else [due]

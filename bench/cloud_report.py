@@ -105,9 +105,10 @@ def draw_chart(bars: Mapping[str, Bar]) -> str:
     for name, bar in bars.items():
         y += _ROW
         case, width = CASES[name], round(scale * bar.median_s)
+        color = _COLORS.get(case.system, _COLORS["protected"])
         parts += [
             f'<text x="{_LEFT - 8}" y="{y}" text-anchor="end">{case.title}</text>',
-            f'<rect x="{_LEFT}" y="{y - 13}" width="{width}" height="16" fill="{_COLORS[case.system]}"/>',
+            f'<rect x="{_LEFT}" y="{y - 13}" width="{width}" height="16" fill="{color}"/>',
             f'<text x="{_LEFT + width + 6}" y="{y}">{bar}</text>',
         ]
         if floor_s := bar.floor_s:

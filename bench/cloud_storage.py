@@ -24,7 +24,8 @@ from pathlib import Path
 from typing import Any
 
 from cloud_cluster import PATIENCE_S, CloudCluster, wait_for
-from cloud_plan import CASES, REGISTRY_MBITS, Case, plan_faults
+from cloud_large import keeping_busy
+from cloud_plan import CASES, LARGE_SYSTEMS, REGISTRY_MBITS, Case, plan_faults
 from cloud_report import Bar, Run, draw_chart, list_report_lines, load_bars, merge_bars, save_bars
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
@@ -124,6 +125,8 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
     with ExitStack() as stack:
         if case.needs_new_node:
             _leave_only_a_new_node(cluster, case.system, stack)
+        if case.system in LARGE_SYSTEMS:
+            stack.enter_context(keeping_busy(cluster, [client.system for client in clients]))
         for client in clients:
             client.writer.start()
             stack.callback(client.writer.stop)

@@ -25,6 +25,7 @@ SHORT_RUNS = {
     "protected-disturbed": "protected.py disturbed --runs 1 --short",
     "protected-many": "protected.py many --runs 1 --short",
     "protected-twins": "protected.py twins --runs 1 --short",
+    "recovery": "recovery.py --settings defaults cap --loads steady --rows 5000 --seconds 1",
     "replication": "replication.py --rounds 1 --seconds 1 --steady 1 --cuts 1",
     "resets": "resets.py --connections 10 --flows 100 --idle 1",
     "rolling_image": "rolling_image.py 1",

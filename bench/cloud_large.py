@@ -1,0 +1,32 @@
+"""The large, busy databases of `cloud_storage.py`."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+from cloud_cluster import CloudCluster, wait_for
+from hamgr_sandbox import busy
+from hamgr_sandbox.throttle import throttling
+
+_UPDATES_PER_S = 32
+_BUSY_S = 20.0
+
+
+@contextmanager
+def keeping_busy(cluster: CloudCluster, systems: Sequence[str]) -> Iterator[None]:
+    """Bring the systems to the state after a long load, and keep that load up on slow disks during the body."""
+    addresses = [wait_for(partial(cluster.find_address, system), "an address") for system in systems]
+    connectors = [partial(busy.connect_as_root, address, cluster.password) for address in addresses]
+    for connect in connectors:
+        if not busy.run_sql(connect, "SHOW SCHEMAS LIKE 'busy'"):
+            busy.fill_table(connect, busy.LARGE_ROWS)
+        busy.warm_up(connect, busy.LARGE_ROWS)
+    with ExitStack() as stack:
+        stack.enter_context(throttling(cluster.sandbox, *(f"{system}-data" for system in systems)))
+        for connect in connectors:
+            stack.enter_context(busy.Updaters(connect, busy.LARGE_ROWS, rate=_UPDATES_PER_S))
+        time.sleep(_BUSY_S)
+        yield
