@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import StrEnum
 
 from hamgr.api.events import Event
@@ -12,6 +13,7 @@ class DataVerdict(StrEnum):
     STOPPED = "stopped"  # a kubelet or a fence confirmed the end of every earlier pod
     UNPROVED = "unproved"
     OVERLAPPED = "overlapped"  # a pod started before the previous one had ended
+    OUTSIDE_CLAIM = "outside-claim"  # the server keeps its files in its container
     NO_DISK = "no-disk"
 
     @property
@@ -22,4 +24,13 @@ class DataVerdict(StrEnum):
     def read(cls, up: Event) -> DataVerdict:
         """Versions up to 0.5 stored only `proved`. A missing or unknown verdict proves nothing."""
         stored = up.data.get("verdict", cls.STOPPED if up.data.get("proved") is True else None)
+        return cls.parse(stored)
+
+    @classmethod
+    def parse(cls, stored: object) -> DataVerdict:
         return next((each for each in cls if each == stored), cls.UNPROVED)
+
+    @classmethod
+    def choose_worst(cls, verdicts: Iterable[DataVerdict]) -> DataVerdict:
+        """For an outage of several claims. The members are declared from the best to the worst."""
+        return max(verdicts, key=list(cls).index)

@@ -20,78 +20,125 @@ from hamgr.api.status import FenceStatus, some_of
 
 _OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
 _NO_LOSS = "acknowledged write can have been lost, provided that the server syncs each commit to disk"
-_DOUBTS = {
-    DataVerdict.OVERLAPPED: "a new pod of {} started on the disk before the old pod had stopped",
-    DataVerdict.UNPROVED: "hamgr has no proof that every earlier pod of {} had stopped before the next one started",
+_CHECK = "Check the data for lost writes."
+_DOUBTS = {  # the worst comes first
+    DataVerdict.OUTSIDE_CLAIM: "Data may be lost: {} keeps its database outside its claim, so a restart erases it.",
+    DataVerdict.OVERLAPPED: (
+        f"Not confirmed: a new pod of {{}} started on the disk before the old pod had stopped. {_CHECK}"
+    ),
+    DataVerdict.UNPROVED: (
+        "Not confirmed: hamgr has no proof that every earlier pod of {} had stopped before the next one started. "
+        f"{_CHECK}"
+    ),
 }
 
 
 def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """Return a sentence about acknowledged writes, and whether it excludes a loss."""
     text, is_certain = _describe_proofs(story, outages, readings)
-    events = (noted.event for noted in (*story.of(WORKLOAD_UP), *story.of(WORKLOAD_DOWN)))
-    unsynced = {each.resource: str(each.data["unsynced"]) for each in events if each.data.get("unsynced")}
+    unsynced = {}  # by workload: the setting with which it loses commits
+    for noted in (*story.of(WORKLOAD_UP), *story.of(WORKLOAD_DOWN)):
+        if noted.event.data.get("unsynced"):
+            unsynced[noted.event.resource] = str(noted.event.data["unsynced"])
     if not unsynced:
         return text, is_certain
-    of_nodes = (fence for fence in story.fences if fence.outcome == "succeeded" and "/" not in fence.target)
+
+    of_nodes = [fence for fence in story.fences if fence.outcome == "succeeded" and "/" not in fence.target]
     has_lost_node = any(unsynced.keys() & fence.workloads for fence in of_nodes)
     unless = "" if has_lost_node else ", unless the server kept running or stopped cleanly"
     warning = f"Rows may be lost in {some_of(sorted(unsynced))}{unless}. {'. '.join(unsynced.values())}."
     if not is_certain:
         return f"{text} {warning}", False
-    others = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims")} - {*unsynced}
-    return f"{warning} For {some_of(sorted(others))}: {text}" if others else warning, False
+    with_disks = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims")}
+    if others := with_disks - unsynced.keys():
+        return f"{warning} For {some_of(sorted(others))}: {text}", False
+    return warning, False
+
+
+def describe_verdict(workload: str, verdict: DataVerdict) -> str:
+    """Return a sentence for an outage of which nothing is left but its verdict."""
+    if verdict is DataVerdict.NO_DISK:
+        return f"No disk was moved: {workload} has none."
+    return _DOUBTS.get(verdict, "No two pods of {} wrote to its disk together.").format(workload)
 
 
 def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
+    """Each step rules out one reason for doubt. Only the last one can exclude a loss."""
     if doubt := _doubt_workloads(story, outages):
         return doubt, False
+
     diskless = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}
     if diskless and diskless >= {outage.resource for outage in outages}:
         text = f"No disk was moved: {some_of(sorted(diskless))} has none. Files in the old pod are lost"
         return f"{text}, and its process may have kept running during a partition.", False
-    fences = [fence for fence in story.fences if not _is_settled(fence, story)]
-    proved = {fence.target: fence for fence in fences if fence.outcome == "succeeded"}
-    unproved = dict.fromkeys(fence.target for fence in fences if fence.target not in proved)
     if not outages and not story.fences:
         return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
-    sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
-    isolated = {noted.event.node for noted in story.of("isolated")}
-    if unproved and not (isolated >= unproved.keys() and sets and all(one.until for one in outages)):
+
+    fences = [fence for fence in story.fences if not _is_settled(fence, story)]
+    proved = {fence.target: fence for fence in fences if fence.outcome == "succeeded"}
+    sets = {each["whole"] for each in story.decisions if each.get("copies") and interrupts(each)}
+    unproved = list(dict.fromkeys(fence.target for fence in fences if fence.target not in proved))
+    if unproved and not (sets and _has_isolated(story, unproved, outages)):
         text = f"Not known yet: {' and '.join(unproved)} is not confirmed to have stopped writing."
-        return (
-            f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
-            False,
-        )
+        promise = "To prevent two writers, no resource starts elsewhere before its disks are confirmed detached."
+        return f"{text} {promise}", False
+
+    # A workload gets its verdict only when its outage ends.
     stateful = {noted.event.resource for noted in story.of(WORKLOAD_DOWN)} - diskless
-    if down := sorted({one.resource for one in outages if not (one.until or one.meant)} & stateful):
+    if down := sorted(stateful.intersection(_list_still_down(outages))):
         return f"Not confirmed yet: the outage of {some_of(down)} has not ended.", False
+
     of_sets, is_certain = _data_of_sets(story, sets, outages, readings)
     for fence in proved.values():
-        if fence.level == "manual" and is_certain:
+        if fence.level == "manual" and is_certain:  # a person's word is no proof
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
             return f"{text}, no {_NO_LOSS}.", False
     if sets:
         return of_sets, is_certain
-    was_replaced = any(DataVerdict.read(noted.event) is DataVerdict.STOPPED for noted in story.of(WORKLOAD_UP))
-    if not fences and not was_replaced and not any(map(interrupts, story.decisions)):
-        return f"No {_NO_LOSS}: it has kept its node and its disk.", True
-    why = "the old instance had stopped before the next one started"
+    return f"No {_NO_LOSS}: {_name_proof(story, bool(fences), list(proved))}.", True
+
+
+def _has_isolated(story: Story, nodes: Sequence[str], outages: Sequence[Outage]) -> bool:
+    """A set may promote before the fence has ended, once the old primary can get no write acknowledged."""
+    isolated = {noted.event.node for noted in story.of("isolated")}
+    return isolated.issuperset(nodes) and all(outage.until for outage in outages)
+
+
+def _list_still_down(outages: Sequence[Outage]) -> list[str]:
+    return [outage.resource for outage in outages if not (outage.until or outage.meant)]
+
+
+def _name_proof(story: Story, has_fences: bool, proved: Sequence[str]) -> str:
     if proved:
         confirmed = f"{' and '.join(proved)} {'were' if len(proved) > 1 else 'was'} confirmed"
-        why = f"the disk was not attached elsewhere before {confirmed} to have stopped writing"
-    return f"No {_NO_LOSS}: {why}.", True
+        return f"the disk was not attached elsewhere before {confirmed} to have stopped writing"
+    was_replaced = any(DataVerdict.read(noted.event) is DataVerdict.STOPPED for noted in story.of(WORKLOAD_UP))
+    if has_fences or was_replaced or any(map(interrupts, story.decisions)):
+        return "the old instance had stopped before the next one started"
+    return "it has kept its node and its disk"
 
 
 def doubt_overlapped_data(incident: Incident, story: Story, overlaps: Sequence[Event]) -> Incident:
-    """Damage by two servers often shows only at the next crash recovery, so earlier overlaps count too."""
-    names, until = {outage.resource for outage in incident.outages}, story.noted[-1].at + _OVERLAP_FOLLOWS_S
-    found = [each for each in overlaps if each.resource in names and (read_time(each) or 0.0) <= until]
+    """Damage by two servers often shows only at the next crash recovery, so earlier overlaps count too.
+
+    overlaps: their events. An outage's own last event has those that its ledger knew, however old they are.
+    """
+    found = []  # when, and in which workload
+    for noted in story.of(WORKLOAD_UP):
+        if DataVerdict.read(noted.event) is DataVerdict.OUTSIDE_CLAIM:  # that is worse
+            return incident
+        if at := noted.event.data.get("overlapped_at"):
+            found.append((str(at), noted.event.resource))
+    names = {outage.resource for outage in incident.outages}
+    until = story.noted[-1].at + _OVERLAP_FOLLOWS_S
+    for event in overlaps:
+        if event.resource in names and (read_time(event) or 0.0) <= until:
+            found.append((event.at, event.resource))
     if not found:
         return incident
     text = (
-        f"Not confirmed: two pods of {some_of(sorted({each.resource for each in found}))} have run on one disk, most "
-        f"recently from {found[-1].at} on. Unless the application locks its files, its data may be damaged."
+        f"Not confirmed: two pods of {some_of(sorted({name for _, name in found}))} have run on one disk, most "
+        f"recently from {max(found)[0]} on. Unless the application locks its files, its data may be damaged."
     )
     return replace(incident, data=text, data_certain=False)
 
@@ -108,13 +155,11 @@ def _doubt_workloads(story: Story, outages: Sequence[Outage]) -> str:
     """Return why a protected workload's data are in doubt, or ""."""
     freed = {name for fence in story.fences if fence.outcome == "succeeded" for name in fence.workloads}
     left = {name for fence in story.fences for name in fence.skipped} - freed
-    if held := [
-        outage.resource for outage in outages if outage.resource in left and not (outage.until or outage.meant)
-    ]:
+    if held := [name for name in _list_still_down(outages) if name in left]:
         return f"Not known yet: {some_of(held)} was not fenced. Its old pod may still write to its disk."
     for verdict, text in _DOUBTS.items():
         if names := {up.event.resource for up in story.of(WORKLOAD_UP) if DataVerdict.read(up.event) is verdict}:
-            return f"Not confirmed: {text.format(some_of(sorted(names)))}. Check the data for lost writes."
+            return text.format(some_of(sorted(names)))
     return ""
 
 
@@ -122,7 +167,7 @@ def _data_of_sets(
     story: Story, sets: set[str], outages: Sequence[Outage], readings: Sequence[Numbered]
 ) -> tuple[str, bool]:
     """Return the verdict for interrupted primaries, from the agents' reports of the promotions."""
-    if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
+    if down := [name for name in _list_still_down(outages) if name in sets]:
         return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
     promotions = [promotion for whole in sorted(sets) for promotion in _find_promotions(story, whole)]
     if not promotions:

@@ -12,7 +12,8 @@ from typing import Any
 
 from hamgr.nesting import load_json
 
-PREFIXES = ("status", "leader", "events/", "fences/")
+DOWNTIMES = "state/downtimes/"
+PREFIXES = ("status", "leader", "events/", "fences/", DOWNTIMES)
 """The keys, or what they begin with."""
 FIELD = "records"
 _MOST_BYTES = 900_000  # a ConfigMap has at most 1 MiB

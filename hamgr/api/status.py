@@ -126,6 +126,8 @@ class WorkloadStatus:
     has_write_probe: bool = False  # its liveness probe seems to write, which reveals a hung disk
     report_only: str = ""  # the setting that forbids a move from a sick node
     starting_since: str | None = None  # of a server that runs and has not answered yet, as in a crash recovery
+    last_outage_s: float | None = None  # as its incident gives it
+    last_outage_ended: str | None = None
 
     @property
     def nodes(self) -> list[str]:

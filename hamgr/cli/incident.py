@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import asdict
 
 import click
 
+from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.incident import Incident
 from hamgr.api.incidents import incidents, seconds
+from hamgr.api.published import DOWNTIMES
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import is_in_given_namespace, published
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
-from hamgr.cli.render.incident import render_incident, render_list, what_next
+from hamgr.cli.render.incident import describe_gaps, render_incident, render_list, render_totals, what_next
 from hamgr.cli.screen import fitted
 from hamgr.fencer.history import FENCES, records_of
 from hamgr.fencer.status_view import as_status
@@ -26,27 +29,37 @@ from hamgr.store.store import Store
 @click.command()
 @click.argument("id", type=int, required=False, metavar="[ID]")
 @click.option("--last", is_flag=True, help="The last unplanned incident. This is the default.")
-@click.option("--since", type=Moment(), metavar="TIME", help="All since 2h ago, 03:12, or a date and time.")
+@click.option("--since", type=Moment(), metavar="TIME", help="All since 2h or 1y ago, 03:12, or a date and time.")
 @output_option("html")
 @click.pass_context
 def incident(ctx: click.Context, id: int | None, last: bool, since: float | None, output: str) -> int:
     """Show an incident: its time, cause, downtime, effect on the data, and the next step.
 
-    The report is built from recorded events, so it survives a leader change. --since lists the IDs.
+    The report is built from recorded events, so it survives a leader change. --since lists the IDs, and each
+    workload's total downtime. Of a protected workload, it lists the outages of a year.
     """
     if (id is not None) + last + (since is not None) > 1:
         raise click.UsageError("ID, --last and --since cannot be combined: give one of them", ctx)
     store = open_store(target(ctx))
     try:
-        found, doc = read_incidents(store), published(store)
+        found = read_incidents(store)
+        doc = published(store)
+        logged_since = None if since is None else _find_start_of_log(store)
+        pages = [] if since is None else read_pages(store.read(DOWNTIMES).values)
     finally:
         store.close()
     if id is None:
-        found = tuple(one for one in found if is_in_given_namespace(*(each.resource for each in one.outages)))
+        with_older = add_older_outages(found, pages)
+        found = tuple(one for one in with_older if is_in_given_namespace(*(each.resource for each in one.outages)))
     if since is not None:
-        chosen = [one for one in found if seconds(one.ended) >= since]
+        chosen = [one for one in found if seconds(one.ended) >= since or not one.over]
         if output == TEXT:
             click.echo(render_list(chosen))
+            if totals := sum_downtimes(chosen, since, time.time()):
+                click.echo(f"\n{render_totals(totals)}")
+        for gap in describe_gaps(since, pages, logged_since, doc):
+            click.echo(gap, err=output != TEXT)
+        if output == TEXT:
             return Exit.OK
     else:
         chosen = [_chosen(found, id)]
@@ -66,6 +79,13 @@ def read_incidents(store: Store) -> tuple[Incident, ...]:
     """All that is on record, oldest first. Raises StoreUnavailable."""
     events = [(number, Event.from_value(value)) for number, value in read_events(store)]
     return incidents(events, [as_status(record) for record in records_of(store.read(FENCES))])
+
+
+def _find_start_of_log(store: Store) -> str | None:
+    """Return the time of the oldest event, if the log has dropped earlier ones. Raises StoreUnavailable."""
+    for number, value in read_events(store):
+        return Event.from_value(value).at if number > 1 else None
+    return None
 
 
 def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:

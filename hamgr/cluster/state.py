@@ -13,6 +13,7 @@ from typing import Any, TypeGuard
 
 import structlog
 
+from hamgr.api.published import DOWNTIMES
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.typed import checked
@@ -40,7 +41,8 @@ OVERRIDES = "state/overrides"
 NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 OUTAGES = "state/outages/"
-SERVERS = "state/servers/"
+SERVERS = "state/servers/"  # only of version 0.6
+LEDGERS = "state/ledgers/"
 UNCONFIRMED = "state/unconfirmed/"
 SETS = "state/sets/"
 TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal passwords
@@ -137,6 +139,8 @@ class ClusterState:
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
         self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
         self.servers = StoredMap(SERVERS, journal.put, journal.delete)
+        self.ledgers = StoredMap(LEDGERS, journal.put, journal.delete)
+        self.downtimes = StoredMap(DOWNTIMES, journal.put, journal.delete)
         self.unconfirmed = StoredMap(UNCONFIRMED, journal.put, journal.delete)
 
     def load(self, snapshot: Snapshot) -> None:
@@ -145,6 +149,8 @@ class ClusterState:
         self.unusable, self._rules = {}, ()
         self.outages.load(snapshot)
         self.servers.load(snapshot)
+        self.ledgers.load(snapshot)
+        self.downtimes.load(snapshot)
         self.unconfirmed.load(snapshot)
         for key, value in sorted(snapshot.values.items()):
             try:

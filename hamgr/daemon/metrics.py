@@ -94,12 +94,19 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
         "When the present phase of a running failover began, in seconds since the epoch.",
         labels=["workload", "phase"],
     )
+    text = "The length of its last finished outage, as `hamgr incident` gives it."
+    lengths = GaugeMetricFamily("hamgr_protected_last_outage_seconds", text, labels=["workload"])
+    text = "When that outage ended, in seconds since the epoch."
+    ends = GaugeMetricFamily("hamgr_protected_last_outage_end_seconds", text, labels=["workload"])
     for workload in document.protected:
+        if workload.last_outage_s is not None and workload.last_outage_ended:
+            lengths.add_metric([workload.id], workload.last_outage_s)
+            ends.add_metric([workload.id], seconds(workload.last_outage_ended))
         if (failover := workload.failover) is not None and failover.phase != "ready":
             phases.add_metric([workload.id, failover.phase], seconds(failover.since))
         wanted.add_metric([workload.id], float(workload.replicas))
         ready.add_metric([workload.id], float(len(workload.ready)))
-    yield from (wanted, ready, phases)
+    yield from (wanted, ready, phases, lengths, ends)
     able = GaugeMetricFamily("hamgr_can_fail_over", "Whether it can fail over at once.", labels=["workload"])
     text = "Why a workload or resource cannot fail over at once."
     obstacles = GaugeMetricFamily("hamgr_failover_obstacle", text, labels=["workload", "answer", "code"])

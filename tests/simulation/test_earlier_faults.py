@@ -19,10 +19,11 @@ FAULTS = {  # by the name of the scenario that shows each
     ),
     "forced-delete-called-intact": revert(
         "false-intact",
-        ("api/_data_verdict", "return next(", "return cls.KEPT if up.node == up.data['source'] else next("),
+        ("api/_data_verdict", "return cls.parse(stored)", "return cls.KEPT"),
     ),
     "drain-outage-unreported": revert(
-        "outage-unrecorded", ("controller/protection/_last_servers", "run in runs.items():", "run in ():")
+        "outage-unrecorded",
+        ("controller/protection/_ledgers", "(run := ledger.run) is not None", "run := None"),
     ),
     "all-clear-while-down": revert(
         "false-all-clear",

@@ -7,10 +7,12 @@ from datetime import tzinfo
 from typing import NamedTuple
 
 from hamgr.api.causes import list_warnings
-from hamgr.api.incident import Incident, Outage, Step
+from hamgr.api.downtimes import MOST_PAGES, PAGE_LINES, Page, Total
+from hamgr.api.incident import Incident, Outage, Step, text_of
 from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import StatusDoc, some_of
 from hamgr.cib.text import escape_controls
+from hamgr.cli.render.table import table
 from hamgr.cli.render.times import day_and_time, span, time_of_day
 
 _LONGEST = 200
@@ -153,12 +155,35 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None) -> st
     if not incidents:
         return "no interruption is recorded in this period"
     rows = [("ID", "BEGAN", "OUTAGE", "WHAT")]
-    rows += [(str(one.id), day_and_time(one.began, zone), outage_in_short(one), one.cause) for one in incidents]
+    rows += [(str(one.id or "-"), day_and_time(one.began, zone), outage_in_short(one), one.cause) for one in incidents]
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=False)) + f"  {shortened(row[3])}"
         for row in rows
     )
+
+
+def render_totals(totals: Sequence[Total]) -> str:
+    """A line for each workload or resource."""
+    rows = []
+    for total in totals:
+        if total.has_upper_bounds and total.has_lower_bounds:
+            downtime = f"about {span(total.took_s)}"
+        else:
+            downtime = f"{span(total.took_s)} {'at most' if total.has_upper_bounds else 'or more'}"
+        rows.append((total.resource, str(total.outages), downtime))
+    return table(rows, ("WORKLOAD", "OUTAGES", "TOTAL DOWNTIME"))
+
+
+def describe_gaps(since: float, pages: Sequence[Page], logged_since: str | None, doc: StatusDoc) -> Iterator[str]:
+    """Say what a list since that time lacks. logged_since: the oldest event's time, if earlier ones were dropped."""
+    if pages and pages[0].follows > since:
+        yield (
+            f"Outages until {day_and_time(text_of(pages[0].follows))[:19]} were dropped: hamgr keeps those of a year, "
+            f"and at most {PAGE_LINES * MOST_PAGES:,}."
+        )
+    if logged_since and logged_since > text_of(since) and not doc.has_only_workloads:
+        yield f"Of the cluster file's resources, incidents before {day_and_time(logged_since)[:19]} were dropped."
 
 
 def outage_in_short(incident: Incident) -> str:

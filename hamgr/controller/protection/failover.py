@@ -2,56 +2,64 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from math import inf
+from typing import Any
 
-from hamgr.controller.protection._writers import Writers
+from hamgr.controller.protection._account import Account, ReleasedFields
 from hamgr.controller.protection.steps import Owner, Phase, Step
 from hamgr.fencer.reasons import drop_numbers
 from hamgr.fencer.records import FenceRecord, Protected
 
 NO_CLAIM = ""  # stands for the claim of a workload without a disk, and any of its pods can serve it
+_NOT_JUDGED = (-inf, "", "")
 
 
-@dataclass(eq=False)
-class Failover:
-    """Times are seconds since the epoch.
+class Failover(ReleasedFields):
+    """What hamgr needs to choose its steps. What only the reports need is in `account`, and in the claims' ledgers.
 
-    claims: empty for a workload without a disk.
-    is_down: its outage is on record. Without one, only a disk is left on a dead node, as of a scaled-down workload.
-    is_observed: its node lives and no fence has begun, so that hamgr only reports the outage.
-    is_planned: it began with the deletion of the pod, as in a rollout, and nothing has gone wrong since.
+    Times are seconds since the epoch.
     """
 
-    workload: str
-    source: str  # the node that it has lost first
-    claims: set[str]
-    began: float
-    fenced_at: float | None = None  # if a fence has begun it, and not the loss of its node
-    is_down: bool = False
-    step: Step = field(default_factory=lambda: Step(Phase.WAITING, Owner.FENCING))
-    phase_since: float = 0.0
-    reason_since: float = 0.0
-    charged_until: float = 0.0
-    spent: dict[str, float] = field(default_factory=dict)  # seconds by owner
-    told: set[str] = field(default_factory=set)  # the phases and reasons that the event log has
-    told_at: float = -inf
-    judged: tuple[float, str, Protected | str] = (-inf, "", "")  # when, on which node, and the target or its refusal
-    is_observed: bool = False
-    is_planned: bool = False
-    node: str = ""  # where it is down now
-    old_pod: tuple[str, str] = ("", "")  # the name and UID of the pod that served, if it began as observed
-    served: tuple[float, int] | None = None  # that pod's longest run, and restarts before it
-    is_inherited: bool = False  # from an earlier leader, until its first round
-    unserving: frozenset[str] = frozenset()  # the UIDs of its Ready pods that do not end the outage
-    stage: object = ()  # of `Symptoms.unchanged_s`
-    stage_since: float = 0.0  # monotonic
-    writers: Writers = field(default_factory=Writers)
-    is_missed: bool = False  # its next pod was already Ready when the outage was found
-    was_seen_starting: bool = False  # this leader has found its next pod Ready, and the server not serving yet
+    def __init__(
+        self,
+        workload: str,
+        source: str,
+        claims: set[str],
+        began: float,
+        fenced_at: float | None = None,
+        is_down: bool = False,
+        *released: Any,
+        **released_by_name: Any,
+    ) -> None:
+        self.workload = workload
+        self.source = source  # the node that it has lost first
+        self.node = ""  # where it is down now
+        self.claims = claims  # empty for a workload without a disk
+        self.began = began
+        self.account = Account(fenced_at=fenced_at, phase_since=began, charged_until=began)
 
-    def __post_init__(self) -> None:
-        self.phase_since = self.reason_since = self.charged_until = self.began
+        # Its outage is on record. Without one, only a disk is left on a dead node, as of a scaled-down workload.
+        self.is_down = is_down
+        self.is_observed = False  # its node lives and no fence has begun, so that hamgr only reports the outage
+        self.is_planned = False  # it began with the deletion of the pod, as in a rollout, and nothing has gone wrong
+        self.is_inherited = False  # from an earlier leader, until its first round
+
+        self.step = Step(Phase.WAITING, Owner.FENCING)
+        self.reason_since = began
+        # When and on which node the fencer's target was last worked out, and that target or its refusal.
+        self.judged: tuple[float, str, Protected | str] = _NOT_JUDGED
+        self.unserving: frozenset[str] = frozenset()  # the UIDs of its Ready pods that do not end the outage
+
+        # The history by which `symptoms.py` tells a crash loop from a first start.
+        self.old_pod = ("", "")  # the name and UID of the pod that served, if the outage began as observed
+        self.served: tuple[float, int] | None = None  # that pod's longest run, and its restarts before that
+        self.stage: object = ()  # of `Symptoms.unchanged_s`
+        self.stage_since = 0.0  # monotonic
+        self.take_released_arguments(released, released_by_name)
+
+    def list_ledgers(self) -> list[str]:
+        """Return the claims under which its outage is entered."""
+        return sorted(self.claims) or [NO_CLAIM]
 
     def is_recent(self, record: FenceRecord) -> bool:
         """Whether the fence belongs to this failover, and not to an earlier one."""
@@ -62,11 +70,9 @@ class Failover:
 
     def enter(self, step: Step, now: float) -> None:
         """Charge the time so far to the last step's owner, and go on with this step."""
-        if self.is_down and now > self.charged_until:
-            owner = str(self.step.owner)
-            self.spent[owner] = round(self.spent.get(owner, 0.0) + now - self.charged_until, 3)
+        self.account.charge(self.step.owner if self.is_down else None, now)
         if step.phase is not self.step.phase:
-            self.phase_since = now
+            self.account.phase_since = now
         if step.reason != self.step.reason and drop_numbers(step.reason) != drop_numbers(self.step.reason):
             self.reason_since = now
-        self.step, self.charged_until = step, now
+        self.step = step

@@ -24,7 +24,7 @@ from hamgr.controller.protection.moves import Moves
 from hamgr.controller.protection.outages import Outages
 from hamgr.controller.protection.service_watch import FIRST_START_S, ServiceWatch
 from hamgr.controller.protection.sightings import Sightings
-from hamgr.controller.protection.steps import Fence, Phase, Step, choose_step
+from hamgr.controller.protection.steps import Facts, Fence, Phase, Step, choose_step
 from hamgr.controller.protection.symptoms import Cause
 from hamgr.controller.protection.view import FailoverView, ObservedOutage
 from hamgr.fencer.records import FenceRecord, Protected
@@ -32,7 +32,7 @@ from hamgr.kube.objects import Obj, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.replacement import report_contest
-from hamgr.protection.workloads import Workload
+from hamgr.protection.workloads import Placement, Workload
 
 _PAUSE_PER_WORK = 4  # so that hundreds of failovers leave most of the control thread to the fences
 
@@ -53,11 +53,16 @@ class Failovers:
         watch: ServiceWatch | None = None,
         diskless: DisklessPods | None = None,
     ) -> None:
+        self._parts = parts
+        self._leader = leader
+        self._catalog = catalog
+        self._journal = journal
+        self._mover = mover
+        self._reports = reports
+        self._diskless = diskless
         self._watch = watch or ServiceWatch(parts, catalog, Sightings(), lambda: None)
         self._moves = Moves(parts, leader, catalog, self._watch, reports)
         self._outages = Outages(parts, catalog, journal, self._watch)
-        self._parts, self._leader, self._catalog = parts, leader, catalog
-        self._journal, self._mover, self._reports, self._diskless = journal, mover, reports, diskless
         self._open: dict[str, list[Failover]] = {}  # by workload; a StatefulSet may lose several nodes
         for failover in journal.restore(parts.recorder.workload_events):
             self._open.setdefault(failover.workload, []).append(failover)
@@ -65,6 +70,7 @@ class Failovers:
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node
         self._due_at = -inf
         self._asked: set[str] = set()  # the UIDs of the pods that are to be moved unless their servers answer
+        self._unsure: set[str] = set()  # the workloads that may serve again, for all that hamgr can tell
         self.acquitted_nodes: set[str] = set()
 
     @property
@@ -79,55 +85,56 @@ class Failovers:
 
         None in a namespace where a next pod does not exist yet: a pod that pulls could take its quota.
         """
-        pods = self._next_pods.items()
-        busy = {name.partition("/")[0] for (name, source), pod in pods if pod is None or node_of(pod) == source}
-        return [pod for _, pod in pods if pod and node_of(pod) and not has_run(pod) and namespace_of(pod) not in busy]
+        busy_namespaces = set()
+        waiting = []
+        for (name, source), pod in self._next_pods.items():
+            if pod is None or node_of(pod) == source:
+                busy_namespaces.add(name.partition("/")[0])
+            elif node_of(pod) and not has_run(pod):
+                waiting.append(pod)
+        return [pod for pod in waiting if namespace_of(pod) not in busy_namespaces]
 
     def note_fence(self, record: FenceRecord) -> None:
         """Begin the failovers of a fence, which may be over within one round."""
-        before, self._latest[record.id] = self._latest.get(record.id), record
+        before = self._latest.get(record.id)
+        self._latest[record.id] = record
         known = {each.name for each in before.protected} if before else set()
-        for each in (each for each in record.protected if each.name not in known):
-            self._begin(each.name, record.target.node, each.claims, record.started_at)
+        for each in record.protected:
+            if each.name not in known:
+                self._begin(each.name, record.target.node, each.claims, record.started_at)
 
     def advance(self) -> bool:
         """Take the next step of each failover. Return whether the status has changed."""
-        if (began := self._parts.clock()) < self._due_at:
+        began = self._parts.clock()
+        if began < self._due_at:
             return False
         self._mover.take_back_unused()
         records = [self._latest.get(each.id, each) for each in self._leader.fences.records]
         self._latest = {each.id: each for each in records if each.id in self._latest}
         holders = Holders(self._parts, self._leader, self._catalog, records)
-        for placement in (each for node in holders.losses for each in self._catalog.list_placements(node)):
-            if not holders.is_only_deleted(placement):
-                self._begin(placement.name, placement.node, placement.claims)
-        for name, (pod, _) in self._diskless.stranded.items() if self._diskless else ():
-            self._begin(name, node_of(pod), ())
-        has_changed, subjects = self._observe_outages(holders), []
-        self._parts.unkillable.clear()
-        self._asked.clear()
-        for failover in self._list_open():
-            before = failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since
-            try:
-                subjects += self._advance_one(failover, holders)
-            except Exception:  # one odd object must not stop the other failovers
-                log.exception("failover_step_failed", workload=failover.workload)
-            has_changed |= before != (failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since)
+
+        self._begin_on_lost_nodes(holders)
+        has_changed = self._observe_outages(holders)
+        has_changed |= self._advance_all(holders)
         try:
             self._moves.leave_unready_nodes(holders, self._list_open())
-        except Exception:  # as above
+        except Exception:  # one odd object must not stop the failovers
             log.exception("unready_nodes_not_checked")
-        self.acquitted_nodes = self._moves.list_acquitted_nodes(self._list_open(), holders.records)
-        failed = frozenset(self._watch.failed_pods).union(*(each.unserving for each in self._list_open()))
-        self._parts.unserving.dead_nodes, self._parts.unserving.failed_pods = holders.dead_nodes, failed
-        self._watch.ask(frozenset(self._asked))
-        self._reports.follow(subjects)
-        self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
+        self._share_results(holders)
         self._due_at = self._parts.clock() + _PAUSE_PER_WORK * max(self._parts.clock() - began - 0.01, 0.0)
         return has_changed
 
+    def _begin_on_lost_nodes(self, holders: Holders) -> None:
+        for node in holders.losses:
+            for placement in self._catalog.list_placements(node):
+                if not holders.is_only_deleted(placement):
+                    self._begin(placement.name, placement.node, placement.claims)
+        for name, (pod, _) in self._diskless.stranded.items() if self._diskless else ():
+            self._begin(name, node_of(pod), ())
+
     def _begin(self, name: str, node: str, claims: Collection[str], fenced_at: float | None = None) -> None:
         own = self._open.setdefault(name, [])
+        # The loss of the next node continues the same outage.
         if any(each.claims.issuperset(claims) and (each.is_down or each.source == node) for each in own):
             return
         if same := next((each for each in own if each.source == node), None):
@@ -137,19 +144,24 @@ class Failovers:
 
     def _observe_outages(self, holders: Holders) -> bool:
         """Open the outages on live nodes. Return whether the status has changed."""
-        watch, has_begun = self._watch, False
+        watch = self._watch
         before = watch.failed_pods, watch.starts, watch.findings
+        has_begun = False
         for found in watch.find_interruptions(holders.dead_nodes):
-            name, node = found.workload.id, node_of(found.pod) if found.pod else ""
-            new = Failover(name, node, set(found.claims), self._parts.now(), is_down=True, is_observed=True)
+            name = found.workload.id
+            node = node_of(found.pod) if found.pod else ""
+            new = Failover(name, node, set(found.claims), self._parts.now(), is_down=True)
+            new.is_observed = True
             own = self._open.get(name, [])
-            if any(each.claims & new.claims or not new.claims for each in own) or self._is_covered(new, holders):
+            is_known = any(each.claims & new.claims or not new.claims for each in own)
+            if is_known or self._is_covered(new, holders):
                 continue
             if same := next((each for each in own if each.source == node), None):
                 same.claims.update(found.claims)
             else:
-                self._open[name], has_begun = [*own, new], True
+                self._open[name] = [*own, new]
                 self._outages.record_interruption(new, found)
+                has_begun = True
         return has_begun or before != (watch.failed_pods, watch.starts, watch.findings)
 
     def _is_covered(self, failover: Failover, holders: Holders) -> bool:
@@ -160,74 +172,162 @@ class Failovers:
         neighbors = (each for each in self._list_open() if each.workload.partition("/")[0] == namespace)
         return any(each.claims & failover.claims for each in neighbors)
 
+    def _advance_all(self, holders: Holders) -> bool:
+        """Return whether the status has changed."""
+        self._parts.unkillable.clear()
+        self._asked.clear()
+        was_unsure = self._unsure
+        self._unsure = set()
+        subjects = []
+        has_changed = False
+        for failover in self._list_open():
+            before = _summarize(failover)
+            try:
+                subjects += self._advance_one(failover, holders)
+            except Exception:  # one odd object must not stop the other failovers
+                log.exception("failover_step_failed", workload=failover.workload)
+            has_changed |= before != _summarize(failover)
+        self._reports.follow(subjects)
+        return has_changed or was_unsure != self._unsure
+
+    def _share_results(self, holders: Holders) -> None:
+        """Hand this round's findings to the ledgers, and to the threads that dial pods and serve drills."""
+        failovers = self._list_open()
+        down: dict[str, set[str]] = {}
+        failed_pods = set(self._watch.failed_pods)
+        for failover in failovers:
+            failed_pods |= failover.unserving
+            if failover.is_down:
+                down.setdefault(failover.workload, set()).update(failover.list_ledgers())
+        self._watch.ledgers.advance(down)
+        self._watch.ask(frozenset(self._asked))
+        self._parts.unserving.dead_nodes = holders.dead_nodes
+        self._parts.unserving.failed_pods = frozenset(failed_pods)
+        self.acquitted_nodes = self._moves.list_acquitted_nodes(failovers, holders.records)
+        self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
+
+    # --- one failover ------------------------------------------------------------------------------------------------
+
     def _advance_one(self, failover: Failover, holders: Holders) -> list[Obj]:
         """Return the objects whose Events would explain its wait."""
-        now, workload = self._parts.now(), self._catalog.find_workload(failover.workload)
+        workload = self._catalog.find_workload(failover.workload)
         taking = [each for each in holders.records if any(one.name == failover.workload for one in each.protected)]
-        placement = holders.find_placement(failover)
-        failover.enter(failover.step, now)
-        is_stranded = placement or (self._diskless and failover.workload in self._diskless.stranded)
-        if is_stranded or any(failover.is_named_by(each) and failover.is_recent(each) for each in taking):
-            failover.is_observed = failover.is_planned = False
+        held = holders.find_placement(failover)
+        failover.enter(failover.step, self._parts.now())
+        if self._needs_fence(failover, held, taking):
+            failover.is_observed = False
+            failover.is_planned = False
+
         self._outages.follow(failover, workload, holders, taking, self._open[failover.workload])
-        if workload is None or not (failover.is_down or placement):
+        # A workload that serves, or is scaled down, may still have a disk to free on a dead node.
+        if workload is None or not (failover.is_down or held):
             self._end(failover)
             return []
         if self._diskless and not failover.claims:
             self._record_step(failover, workload, self._diskless.choose_step(workload))
             return []
+
+        live = None if held else self._moves.find_placement(failover, workload)
+        facts = self._gather_facts(failover, workload, holders, taking, held or live, is_held=held is not None)
+        step = self._choose_step(failover, workload, holders, facts, live)
+        self._note_pods(failover, facts, step, held)
+        self._record_step(failover, workload, step)  # before it has any effect
+
+        if step.fence is Fence.SICK and step.fault and live:
+            self._moves.begin(failover, live, step.fault, holders)
+        elif step.fence is not None and held is not None:
+            holders.begin_fence(failover, held, step.fence)
+        if step.disk_actions and facts.pod is not None and not failover.is_observed:
+            self._mover.move(failover, node_of(facts.pod), step.disk_actions)
+
+        subjects = [facts.pod or workload.obj] if step.wants_report else []
+        patient = _get_patient(facts)
+        return [*subjects, patient] if patient and has_run(patient) else subjects
+
+    def _needs_fence(self, failover: Failover, held: Placement | None, taking: list[FenceRecord]) -> bool:
+        """Return whether it is on a dead node or has been fenced, so that hamgr does more than observe."""
+        if held or (self._diskless and failover.workload in self._diskless.stranded):
+            return True
+        return any(failover.is_named_by(each) and failover.is_recent(each) for each in taking)
+
+    def _gather_facts(
+        self,
+        failover: Failover,
+        workload: Workload,
+        holders: Holders,
+        taking: list[FenceRecord],
+        placement: Placement | None,
+        *,
+        is_held: bool,
+    ) -> Facts:
+        """placement: where its disks are. is_held: that node is dead, or being fenced."""
         facts = gather_facts(self._catalog.cache, failover, workload, taking, self._leader.fences.config.drivers)
-        live = None if placement else self._moves.find_placement(failover, workload)
-        symptoms = self._moves.gather_symptoms(failover, workload, live, holders.records) if live else None
-        patient = symptoms.pod if symptoms else None
-        if patient and has_run(patient) and not is_terminating(patient):  # and not a second pod that waits for its disk
+        if placement is not None and is_held:
+            facts = replace(facts, holder=holders.describe(failover, placement))
+        elif placement is not None:
+            facts = replace(facts, symptoms=self._moves.gather_symptoms(failover, workload, placement, holders.records))
+        # A server that runs where the disk is says more than a second pod that waits for the disk.
+        patient = _get_patient(facts)
+        if patient and has_run(patient) and not is_terminating(patient):
             facts = replace(facts, pod=patient)
         subject = facts.pod or workload.obj
         start = self._watch.starts.get(uid_of(subject))
-        facts = replace(
+        return replace(
             facts,
-            holder=holders.describe(failover, placement) if placement else None,
             report=self._reports.get(subject),
-            unchanged_s=now - failover.reason_since,
+            unchanged_s=self._parts.now() - failover.reason_since,
             trouble=self._mover.get_error(failover),
-            symptoms=symptoms,
             why_down=self._watch.failed_pods.get(uid_of(subject), ""),
             starting=start.text if start else "",
         )
+
+    def _choose_step(
+        self, failover: Failover, workload: Workload, holders: Holders, facts: Facts, live: Placement | None
+    ) -> Step:
+        """Two facts are costly, so each is gathered only if the step that was chosen without it depends on it."""
         step = choose_step(facts)
-        if step.fence is Fence.SICK and step.fault and live:  # these two facts are costly
+        if step.fence is Fence.SICK and step.fault and live:
             hold = self._moves.explain_hold(failover, live, step.fault, holders, self._list_open())
-            step = choose_step(facts := replace(facts, move_hold=hold))
+            facts = replace(facts, move_hold=hold)
+            step = choose_step(facts)
         if step.disk_actions and facts.may_attach and holders.is_contested(failover, workload):
             step = choose_step(replace(facts, may_attach=False))
-        failover.node = placement.node if placement else node_of(patient or facts.pod or {})
-        failover.is_observed &= step.fence is None
+        return step
+
+    def _note_pods(self, failover: Failover, facts: Facts, step: Step, held: Placement | None) -> None:
+        """Note where the failover is now, and which pods others have to pull an image for, dial, or not wait for."""
+        patient = _get_patient(facts)
+        failover.node = held.node if held else node_of(patient or facts.pod or {})
+        if step.fence is not None:
+            failover.is_observed = False
         if not failover.is_observed:
             self._next_pods[failover.workload, failover.source] = facts.pod if failover.is_down else None
-        fault = step.fault if step.fault and step.fault.is_due else None
-        if patient and fault and not fault.can_stop_pod:
+        fault = step.fault
+        if patient is None or fault is None:
+            return
+        if fault.is_due and not fault.can_stop_pod:  # an operator's fence need not wait for its grace period
             self._parts.unkillable.add(uid_of(patient))
-        if patient and step.fault and step.fault.cause is not Cause.WORKLOAD and (fault or step.fault.awaits_dial):
+        if fault.cause is not Cause.WORKLOAD and (fault.is_due or fault.awaits_dial):  # an answer forbids the move
             self._asked.add(uid_of(patient))
-        self._record_step(failover, workload, step)
-        if step.fence is Fence.SICK and step.fault and live:
-            self._moves.begin(failover, live, step.fault, holders)
-        elif step.fence is not None and placement is not None:
-            holders.begin_fence(failover, placement, step.fence)
-        if step.disk_actions and facts.pod is not None and not failover.is_observed:
-            self._mover.move(failover, node_of(facts.pod), step.disk_actions)
-        return [subject] * step.wants_report + ([patient] if patient and has_run(patient) else [])
 
     def _record_step(self, failover: Failover, workload: Workload, step: Step) -> None:
-        failover.enter(step, now := self._parts.now())
+        now = self._parts.now()
+        failover.enter(step, now)
         has_fault = step.fault is not None and step.fault.is_due
         has_gone_wrong = failover.is_planned and (has_fault or now - failover.began >= FIRST_START_S)
-        failover.is_planned &= not has_gone_wrong
-        if failover.is_down:
-            self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong)
-            if killed := _report_killed_start(failover):
-                self._journal.record_killed_start(failover, workload, killed.text)
-            self._journal.save(failover)
+        if has_gone_wrong:
+            failover.is_planned = False
+        if not failover.is_down:
+            return
+        if has_gone_wrong:
+            self._outages.note_fault(failover)
+        bounds = self._outages.measure(failover)
+        self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong, bounds=bounds)
+        if killed := _report_killed_start(failover):
+            self._journal.record_killed_start(failover, workload, killed.text, bounds)
+        self._journal.save(failover)
+        if self._outages.is_in_doubt(failover):
+            self._unsure.add(failover.workload)
 
     def _end(self, failover: Failover) -> None:
         self._open[failover.workload].remove(failover)
@@ -235,26 +335,40 @@ class Failovers:
             del self._open[failover.workload]
 
     def take_view(self) -> FailoverView:
-        def describe(failover: Failover) -> tuple[str, FailoverStatus]:
+        running: dict[str, list[tuple[str, FailoverStatus]]] = {}
+        observed: dict[str, list[ObservedOutage]] = {}
+        for failover in self._list_open():
             step = failover.step
-            state = FailoverStatus(str(step.phase), step.reason, text_of(failover.phase_since))
-            return failover.node or failover.source, state
-
-        def observe(failover: Failover) -> ObservedOutage:
-            return ObservedOutage(failover.node, failover.step.reason, failover.is_planned, frozenset(failover.claims))
-
-        down = {name: [each for each in own if each.is_down] for name, own in self._open.items()}
+            if failover.is_down and failover.is_observed:
+                outage = ObservedOutage(failover.node, step.reason, failover.is_planned, frozenset(failover.claims))
+                observed.setdefault(failover.workload, []).append(outage)
+            elif failover.is_down:
+                state = FailoverStatus(str(step.phase), step.reason, text_of(failover.account.phase_since))
+                running.setdefault(failover.workload, []).append((failover.node or failover.source, state))
+        down = {*running, *observed}
         return FailoverView(
             dead_nodes=list_dead_nodes(self._parts, self._leader),
-            running={name: [describe(each) for each in own if not each.is_observed] for name, own in down.items()},
+            running=running,
             last=dict(self._journal.last),
             contests=tuple(filter(None, map(_report_contest, self._list_open()))),
-            observed={name: [observe(each) for each in own if each.is_observed] for name, own in down.items()},
+            observed=observed,
             failed_pods=self._parts.unserving.failed_pods,
-            doubts=tuple(each for each in self._watch.findings if not down.get(each.resource)),
+            doubts=tuple(each for each in self._watch.findings if each.resource not in down),
             starts=self._watch.starts,
             killed_starts=tuple(filter(None, map(_report_killed_start, self._list_open()))),
+            unsure=frozenset(self._unsure),
+            last_outages=self._journal.downtimes.last,
         )
+
+
+def _summarize(failover: Failover) -> tuple[object, ...]:
+    """Return what the status shows of it."""
+    return failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since
+
+
+def _get_patient(facts: Facts) -> Obj | None:
+    """Return the pod on the live node that has the disks."""
+    return facts.symptoms.pod if facts.symptoms else None
 
 
 def _report_contest(failover: Failover) -> Finding | None:

@@ -8,13 +8,17 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
+from hamgr.api._bounds import Bounds
 from hamgr.api.codes import COMMITS_UNSYNCED, START_KILLED
+from hamgr.api.downtimes import Downtime
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection._downtimes import Downtimes
 from hamgr.controller.protection._outage_record import OutageRecord
 from hamgr.controller.protection.failover import Failover
+from hamgr.controller.protection.outage_start import OutageStart
 from hamgr.controller.protection.steps import Fence, Owner, Phase, Step
 from hamgr.controller.signals.kube_events import Note
 from hamgr.fencer.reasons import drop_numbers
@@ -28,78 +32,109 @@ class Journal:
     """Used by the control thread alone. `last` has each workload's last failover that ended on another node."""
 
     def __init__(self, parts: Parts, tell: Callable[[Note, Kind, Obj], None]) -> None:
-        self._parts, self._tell = parts, tell
+        self._parts = parts
+        self._tell = tell
         self.last: dict[str, FailoverStatus] = {}
+        self.downtimes = Downtimes(parts)
         self._stored = parts.cluster_state.outages
         self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
 
     def restore(self, events: Iterable[Event]) -> list[Failover]:
         """Return the open outages. Leaders up to version 0.5 began and ended them only in the event log."""
-        found: dict[tuple[str, str], Failover] = {}
+        found: dict[tuple[str, str], Failover] = {}  # by workload and source
         ended_at: dict[tuple[str, str], float] = {}
         for event in events:
             source = str(event.data.get("source", event.node))
+            key = event.resource, source
             with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
-                if event.code == WORKLOAD_UP:
-                    found.pop((event.resource, source), None)
-                    ended_at[event.resource, source] = seconds(event.at)
-                    if not event.data.get("observed"):
-                        self._remember(event.resource, seconds(event.at), source, event.node)
-                else:
-                    found[event.resource, source] = _read(event, source, found.get((event.resource, source)))
+                if event.code != WORKLOAD_UP:
+                    found[key] = _read(event, source, found.get(key))
+                    continue
+                found.pop(key, None)
+                ended_at[key] = seconds(event.at)
+                if not event.data.get("observed"):
+                    self._remember(event.resource, seconds(event.at), source, event.node)
+
         for name in sorted(self._stored.names):
             record = self._stored.read(name, OutageRecord)
-            if record and record.charged_until >= ended_at.get((record.workload, record.source), -inf):
-                found[record.workload, record.source] = record.resume()
-            else:
+            # A leader of version 0.5 ends an outage without deleting its record.
+            if record is None or record.charged_until < ended_at.get((record.workload, record.source), -inf):
                 self._stored.delete(name)
+                continue
+            failover = record.resume()
+            if logged := found.get((record.workload, record.source)):
+                failover.account.old_start = logged.account.old_start
+            found[record.workload, record.source] = failover
+        for failover in found.values():
+            failover.account.watched_until = failover.account.charged_until
         return list(found.values())
 
     def save(self, failover: Failover) -> None:
         """Store an open outage, unless only time has passed."""
-        name, step = _name_record(failover), failover.step
-        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.told_at
-        if (current := (*state, *failover.claims, *failover.writers.pods.values())) != self._saved.get(name):
+        name = _name_record(failover)
+        step = failover.step
+        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.account.told_at
+        current = (*state, *sorted(failover.claims))
+        if current != self._saved.get(name):
             self._saved[name] = current
             self._stored.write(name, OutageRecord.of(failover))
 
     def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
-        """start: what is known of the outage's beginning, besides the loss of the node."""
+        """start: what is known of the outage's beginning."""
         text = f"{failover.workload} is down: {why}"
         level = "info" if failover.is_planned else "warning"
         self._emit(WORKLOAD_DOWN, text, failover, level=level, node=failover.source, **start)
         if not failover.is_planned:
             self._publish(workload, Note("NotServing" if failover.is_observed else "FailingOver", text))
 
-    def record_step(self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False) -> None:
+    def record_step(
+        self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False, bounds: Bounds | None = None
+    ) -> None:
         """Record the present step, if its phase or its trouble is new. has_gone_wrong: it was planned so far."""
-        step, now = failover.step, self._parts.now()
+        step = failover.step
+        is_move = step.fence is Fence.SICK
         key = f"{step.phase}: {drop_numbers(step.reason)}" if step.is_trouble else str(step.phase)
-        is_known = key in failover.told or (len(failover.told) >= _MANY_STEPS and now - failover.told_at < _LATE_STEP_S)
-        is_move, is_warning = step.fence is Fence.SICK, step.is_trouble or has_gone_wrong
-        if not (is_move or has_gone_wrong) and (is_known or (failover.is_observed and not step.is_trouble)):
+        if not (is_move or has_gone_wrong or self._is_news(failover, key)):
             return
-        failover.told |= {key, str(step.phase)}
-        failover.told_at, text = now, f"failover of {failover.workload}, {step.phase}: {step.reason}"
-        text = f"{failover.workload} is still down: {step.reason}" if failover.is_observed else text
-        data = _describe_step(failover) | ({"unasked": True} if has_gone_wrong else {})
-        self._emit(WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", **data)
-        if is_warning:
-            kind = "FailingOver" if is_move else "NotServing" if failover.is_observed else "FailoverDelayed"
-            self._publish(workload, Note(kind, text))
+        failover.account.told |= {key, str(step.phase)}
+        failover.account.told_at = self._parts.now()
 
-    def record_killed_start(self, failover: Failover, workload: Workload, text: str) -> None:
+        if failover.is_observed:
+            text = f"{failover.workload} is still down: {step.reason}"
+        else:
+            text = f"failover of {failover.workload}, {step.phase}: {step.reason}"
+        data = _describe_step(failover, bounds)
+        if has_gone_wrong:
+            data["unasked"] = True
+        is_warning = step.is_trouble or has_gone_wrong
+        self._emit(WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", **data)
+        if is_move and is_warning:
+            self._publish(workload, Note("FailingOver", text))
+        elif is_warning:
+            self._publish(workload, Note("NotServing" if failover.is_observed else "FailoverDelayed", text))
+
+    def _is_news(self, failover: Failover, key: str) -> bool:
+        account = failover.account
+        if key in account.told:
+            return False
+        if failover.is_observed and not failover.step.is_trouble:  # a rollout's routine steps are not hamgr's
+            return False
+        # The log is short, and one long outage must not drive everything else out of it.
+        return len(account.told) < _MANY_STEPS or self._parts.now() - account.told_at >= _LATE_STEP_S
+
+    def record_killed_start(self, failover: Failover, workload: Workload, text: str, bounds: Bounds) -> None:
         """Alert people once in an outage, because it will not end without them."""
-        if START_KILLED in failover.told:
+        if START_KILLED in failover.account.told:
             return
-        failover.told.add(START_KILLED)
-        failover.told_at = self._parts.now()
-        self._emit(WORKLOAD_STEP, text, failover, level="error", start_killed=True, **_describe_step(failover))
+        failover.account.told.add(START_KILLED)
+        failover.account.told_at = self._parts.now()
+        self._emit(WORKLOAD_STEP, text, failover, level="error", start_killed=True, **_describe_step(failover, bounds))
         self._publish(workload, Note("StartKilled", text))
 
     def record_up(self, failover: Failover, workload: Workload | None, node: str, **end: Any) -> None:
         """node: where it serves; empty if it is not wanted any more."""
-        name, source = failover.workload, failover.source
+        name = failover.workload
+        source = failover.source
         self._stored.delete(_name_record(failover))
         self._saved.pop(_name_record(failover), None)
         if not node:
@@ -110,7 +145,12 @@ class Journal:
             note = Note("FailedOver", f"{name} has failed over from {source} to {node}", "Normal")
         if "unanswered_since" in end:
             note = replace(note, message=f"{note.message}, but does not answer hamgr, so it may still be down")
-        self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=dict(failover.spent), **end)
+        spent = dict(failover.account.spent)
+        self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=spent, **end)
+
+        if bounds := Bounds.read(end):
+            cause = failover.account.cause
+            self.downtimes.add(Downtime.of(name, bounds, cause, end["verdict"], is_planned=failover.is_planned))
         if not failover.is_observed:
             self._remember(name, self._parts.now(), source, node)
         if workload is not None and not failover.is_planned:
@@ -125,26 +165,28 @@ class Journal:
             self.last[workload] = FailoverStatus(since=text_of(at), last_at=text_of(at), last_from=source, last_to=node)
 
     def _emit(self, code: str, text: str, failover: Failover, **data: Any) -> None:
-        data |= {"observed": True} if failover.is_observed else {}
-        found = self._parts.rehearsed.get(failover.workload, ()) if code != WORKLOAD_STEP else ()
-        if unsynced := next((each.text for each in found if each.code == COMMITS_UNSYNCED), ""):
-            data["unsynced"] = unsynced
+        if failover.is_observed:
+            data["observed"] = True
+        for finding in self._parts.rehearsed.get(failover.workload, ()):
+            if finding.code == COMMITS_UNSYNCED and code != WORKLOAD_STEP:
+                data.setdefault("unsynced", finding.text)
         self._parts.recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
 
     def _publish(self, workload: Workload, note: Note) -> None:
         self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})
 
 
-def _describe_step(failover: Failover) -> dict[str, Any]:
+def _describe_step(failover: Failover, bounds: Bounds | None) -> dict[str, Any]:
     step = failover.step
-    return {
+    data = {
         "node": failover.source,
         "phase": str(step.phase),
         "owner": str(step.owner),
         "reason": step.reason,
         "source": failover.source,
-        "spent": dict(failover.spent),
+        "spent": dict(failover.account.spent),
     }
+    return data | {"outage": bounds.to_value()} if bounds else data
 
 
 def _name_record(failover: Failover) -> str:
@@ -152,19 +194,25 @@ def _name_record(failover: Failover) -> str:
 
 
 def _read(event: Event, source: str, known: Failover | None) -> Failover:
+    """Return the failover as of this event. known: as of its earlier events."""
     at = seconds(event.at)
-    failover = known or Failover(event.resource, source, set(), at, is_down=True, is_inherited=True)
-    failover.claims = set(map(str, event.data["claims"]))
-    failover.is_observed = bool(event.data.get("observed"))
-    failover.is_planned = failover.is_observed and not event.data.get("unasked") and (not known or known.is_planned)
+    data = event.data
+    failover = known or Failover(event.resource, source, set(), at, is_down=True)
+    failover.is_inherited = True
+    failover.claims = set(map(str, data["claims"]))
+    failover.is_observed = bool(data.get("observed"))
+    was_planned = known is None or known.is_planned
+    failover.is_planned = failover.is_observed and was_planned and not data.get("unasked")
     if failover.is_observed and known is None:
         failover.step = replace(failover.step, owner=Owner.APPLICATION)
-    if "pod" in event.data:
-        failover.old_pod = str(event.data["pod"]), str(event.data["pod_uid"])
-    if "served_s" in event.data:
-        failover.served = float(event.data["served_s"]), int(event.data["restarts"])
+    if data.get("since"):
+        failover.account.old_start = OutageStart(float(data["since"]), str(data["since_by"]), bool(data["bound"]))
+    if "pod" in data:
+        failover.old_pod = str(data["pod"]), str(data["pod_uid"])
+    if "served_s" in data:
+        failover.served = float(data["served_s"]), int(data["restarts"])
     if event.code == WORKLOAD_STEP:
-        failover.enter(Step(Phase(event.data["phase"]), Owner(event.data["owner"]), event.reason), at)
-        failover.spent = {str(owner): float(took_s) for owner, took_s in event.data["spent"].items()}
-        failover.told |= {str(failover.step.phase), f"{failover.step.phase}: {drop_numbers(event.reason)}"}
+        failover.enter(Step(Phase(data["phase"]), Owner(data["owner"]), event.reason), at)
+        failover.account.spent = {str(owner): float(took_s) for owner, took_s in data["spent"].items()}
+        failover.account.told |= {str(failover.step.phase), f"{failover.step.phase}: {drop_numbers(event.reason)}"}
     return failover

@@ -1,64 +1,70 @@
-"""Records when a protected workload's outage begins and ends."""
+"""Decides when a protected workload's outage begins and ends, and enters what is seen meanwhile into its ledgers."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
+from hamgr.api._bounds import Bounds
 from hamgr.api._data_verdict import DataVerdict
+from hamgr.api.incident import text_of
 from hamgr.controller.parts import Parts
-from hamgr.controller.protection._last_servers import Run
-from hamgr.controller.protection._writers import read_creation
+from hamgr.controller.protection import _spans
+from hamgr.controller.protection._beginnings import Beginnings
+from hamgr.controller.protection._ledger import Ledger, Run
+from hamgr.controller.protection._spans import Seen
+from hamgr.controller.protection._writers import is_ended_by, judge_data
 from hamgr.controller.protection.facts import list_fenced_pods
 from hamgr.controller.protection.failover import NO_CLAIM, Failover
-from hamgr.controller.protection.holders import Holders, Loss
+from hamgr.controller.protection.holders import Holders
 from hamgr.controller.protection.journal import Journal
-from hamgr.controller.protection.outage_start import OutageStart, find_outage_start
+from hamgr.controller.protection.outage_start import OutageStart
 from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
 from hamgr.controller.protection.sightings import name_server
-from hamgr.controller.protection.steps import Owner
-from hamgr.fencer.reasons import SICK_NODE
+from hamgr.controller.protection.steps import Owner, Phase
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
-from hamgr.kube.objects import NODE, POD, PVC, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.objects import Obj, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import has_ended, has_run, is_of_job, is_ready, node_of
-from hamgr.kube.takers import allows_sharing, is_exclusive
-from hamgr.kube.volumes import claims_of, written_claims
-from hamgr.kube.workloads import find_parent
+from hamgr.kube.pods import is_of_job, is_ready, node_of
+from hamgr.kube.volumes import claims_of
 from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
 from hamgr.protection.workloads import Workload
 
-_TAKEOVER_S = 5.0  # by then a new leader has checked the nodes and pods of the outages that it inherits
-_CAUSES = {
-    Loss.LOST: "{} is lost",
-    Loss.FENCED: "{} is lost",
-    Loss.KUBELET: "the kubelet of {} has failed",
-    Loss.DELETED: "the Node object {} was deleted",
-    None: "its pod on {} is fenced",
-}
+_TAKEOVER_S = 5.0  # by then a new leader has checked the nodes of the outages that it inherits
+_DOUBT_S = 2.5  # a new server usually answers sooner; after that, the status admits that it cannot tell
+_WATCH_EVERY_S, _WATCH_SHARE = 3.0, 0.05  # between two notes that an outage lasts; the pause grows with its age
 
 
 class Outages:
     """Used by the control thread alone."""
 
     def __init__(self, parts: Parts, catalog: Catalog, journal: Journal, watch: ServiceWatch) -> None:
-        self._parts, self._catalog, self._journal, self._watch = parts, catalog, journal, watch
+        self._parts = parts
+        self._catalog = catalog
+        self._journal = journal
+        self._watch = watch
+        self._ledgers = watch.ledgers
+        self._beginnings = Beginnings(parts, catalog, watch)
         self._leads_since = parts.now()
 
     def record_interruption(self, failover: Failover, found: Interruption) -> None:
         """Record an outage on a live node, with the history of its pod."""
-        failover.is_planned, failover.step = found.is_planned, replace(failover.step, owner=Owner.APPLICATION)
-        failover.is_missed = found.is_over
-        data = _encode_start(found.start) | ({} if found.is_planned else {"unasked": True})
+        failover.is_planned = found.is_planned
+        failover.step = replace(failover.step, owner=Owner.APPLICATION)
+        data: dict[str, Any] = {} if found.is_planned else {"unasked": True}
         if found.pod is not None:
-            failover.old_pod = data["pod"], data["pod_uid"] = name_of(found.pod), uid_of(found.pod)
+            failover.old_pod = name_of(found.pod), uid_of(found.pod)
+            data |= {"pod": name_of(found.pod), "pod_uid": uid_of(found.pod)}
             if service := self._watch.find_service(failover.workload, found.pod):
-                failover.served = data["served_s"], data["restarts"] = round(service.longest_s), service.restarts
-        self._journal.record_down(failover, found.workload, found.why, **data)
+                failover.served = round(service.longest_s), service.restarts
+                data |= {"served_s": round(service.longest_s), "restarts": service.restarts}
+        self._begin(failover, found.workload, found.why, found.start, data)
+        if found.is_over:
+            self._note_time_without_leader(failover, found.workload, 0.0)
 
     def follow(
         self,
@@ -70,142 +76,229 @@ class Outages:
     ) -> None:
         """Record the outage's beginning or end. It lasts while a claim that is wanted has no serving pod.
 
-        siblings: the workload's open failovers.
+        taking: the fences that have taken the workload. siblings: the workload's open failovers.
         """
-        wanted = (failover.claims or {NO_CLAIM}) & self._list_wanted_claims(failover, workload) if workload else set()
-        fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
-        if failover.is_down:  # though its node is back, a running fence may still delete the pod
-            fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
+        was_down = failover.is_down
         if failover.is_inherited:
-            self._inherit(failover, pods)
-        ready = [pod for pod in pods if is_serving(pod, holders.dead_nodes, fenced)]
-        own_pods = (pod for pod in ready if failover.is_down and not failover.claims.isdisjoint(claims_of(pod)))
-        failover.unserving = frozenset(uid_of(pod) for pod in own_pods if not self._watch.is_back(pod))
-        failover.was_seen_starting |= not failover.unserving.isdisjoint(self._watch.starts)
-        serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)
-        users = {claim: pod for pod in serving for claim in (NO_CLAIM, *claims_of(pod))}
-        was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
-        if workload is not None and (failover.is_down or was_down):
-            self._note_writers(failover, workload)
+            self._inherit(failover, workload)
+        wanted = self._list_wanted_claims(failover, workload)
+        ready = self._list_ready_pods(failover, workload, holders, taking)
+        servers = self._find_servers(failover, ready)
+        failover.is_down = not wanted <= servers.keys()
+
         if workload is not None and failover.is_down and not was_down:
-            self._record_start(failover, workload, holders, taking, siblings)
-        elif was_down and not failover.is_down and not wanted:
-            self._journal.record_up(failover, workload, "", **self._judge_data(failover, taking))
-        elif was_down and not failover.is_down:
-            pod = users[min(wanted)]
-            end = self._describe_end(failover, [users[claim] for claim in sorted(wanted)])
-            self._journal.record_up(failover, workload, node_of(pod), **self._judge_data(failover, taking), **end)
-            self._watch.note_recovery(failover.workload, {claim: users[claim] for claim in wanted})
+            beginning = self._beginnings.find(failover, workload, holders, taking, siblings)
+            data = {"unasked": True} if beginning.is_unasked else {}
+            self._begin(failover, workload, beginning.cause, beginning.start, data)
+        if not (failover.is_down or was_down):
+            return
 
-    def _record_start(
-        self,
-        failover: Failover,
-        workload: Workload,
-        holders: Holders,
-        taking: list[FenceRecord],
-        siblings: Collection[Failover],
-    ) -> None:
-        """A lost node that had only a waiting pod is not the cause: the outage belongs to the last server's node."""
-        unasked = {"unasked": True} if failover.source in holders.losses else {}
-        last = self._watch.get_last_servers(workload.id)
-        nodes = {node_of(last[claim]) for claim in failover.claims & last.keys()}
-        cause = _CAUSES[holders.losses.get(failover.source)]
-        known = self._list_known_users(failover, workload.namespace)
-        has_only_waited = not any(node_of(pod) == failover.source and has_run(pod) for pod in known)
-        if nodes and unasked and has_only_waited and nodes.isdisjoint(each.source for each in (failover, *siblings)):
-            failover.source, failover.fenced_at = min(nodes), None
-            loss = holders.losses.get(failover.source)
-            cause = _CAUSES[loss] if loss else "its pod on {} has stopped serving"
-        cause, start = cause.format(failover.source), self._describe_start(failover, workload)
-        if move := next((e for e in taking if e.reason.code == SICK_NODE and failover.is_recent(e)), None):
-            cause, unasked = str(move.reason.data["why"]), {"unasked": True}
-            start = {"since": round(move.started_at, 3), "since_by": "its move began", "bound": False}
-        self._journal.record_down(failover, workload, cause, **start, **unasked)
+        self._open_ledgers(failover, workload, None)  # a claim can join an outage that has begun
+        self._beginnings.note_node_loss(failover)
+        for claim in failover.list_ledgers():
+            ledger = self._ledgers.get(failover.workload, claim)
+            seen = self._judge_claim(failover, workload, claim, ready, servers) if claim in wanted else Seen.NOT
+            ledger.spans = _spans.extend(ledger.spans, seen, self._parts.now())
+            if workload is not None and claim:
+                self._ledgers.note_outage_users(workload, claim, failover.began)
+        if failover.is_down:
+            self._note_watching(failover)
+        else:
+            self._end(failover, workload, taking, {claim: servers[claim] for claim in wanted})
 
-    def _describe_end(self, failover: Failover, pods: Collection[Obj]) -> dict[str, Any]:
-        """Return whether the pods certainly serve, and since when if no leader saw them begin to."""
+    def note_fault(self, failover: Failover) -> None:
+        """A planned outage has gone wrong, so the pod may have been deleted because it had long hung."""
+        for ledger in self._list_ledgers(failover):
+            ledger.spans = _spans.withdraw_bound(ledger.spans)
+
+    def measure(self, failover: Failover) -> Bounds:
+        """For a failover that is down, or has just ended."""
+        return _spans.measure_outage([ledger.spans for ledger in self._list_ledgers(failover)])
+
+    def is_in_doubt(self, failover: Failover) -> bool:
+        """Return whether it has had Ready pods for a while, of which hamgr cannot tell whether they serve."""
+        last = [ledger.spans[-1] for ledger in self._list_ledgers(failover) if ledger.spans]
+        if not failover.unserving or any(span.seen is Seen.DOWN for span in last):
+            return False
+        return all(self._parts.now() - span.since >= _DOUBT_S for span in last)
+
+    def _list_ledgers(self, failover: Failover) -> list[Ledger]:
+        return [self._ledgers.get(failover.workload, claim) for claim in failover.list_ledgers()]
+
+    # --- who serves --------------------------------------------------------------------------------------------------
+
+    def _list_wanted_claims(self, failover: Failover, workload: Workload | None) -> set[str]:
+        if workload is None:
+            return set()
+        if workload.template or failover.is_observed:
+            wanted = self._watch.list_wanted_claims(workload)
+        else:  # a claim has no replica count, and after a fence its operator may take a while to create the next pod
+            wanted = set(workload.list_disks(self._catalog.cache))
+        return wanted.intersection(failover.list_ledgers())
+
+    def _list_ready_pods(
+        self, failover: Failover, workload: Workload | None, holders: Holders, taking: list[FenceRecord]
+    ) -> list[Obj]:
+        """Return the Ready pods that are neither on a dead node nor fenced."""
+        fenced = list_fenced_pods(taking)
+        ready = []
+        for pod in workload.pods if workload else ():
+            # Though its node is back, a running fence may still delete the pod. That must not split the outage in two.
+            is_doomed = failover.is_down and any(_may_delete(record, failover, pod) for record in holders.records)
+            if is_serving(pod, holders.dead_nodes, fenced) and not is_doomed:
+                ready.append(pod)
+        return ready
+
+    def _find_servers(self, failover: Failover, ready: list[Obj]) -> dict[str, Obj]:
+        """Return a serving pod for each claim that has one. To end an outage, being Ready is not enough."""
+        unserving = set()
+        servers = {}
+        for pod in ready:
+            is_awaited = failover.is_down and not failover.claims.isdisjoint(claims_of(pod))
+            if is_awaited and not self._watch.is_back(pod):
+                unserving.add(uid_of(pod))
+            else:
+                servers.update(dict.fromkeys((NO_CLAIM, *claims_of(pod)), pod))
+        failover.unserving = frozenset(unserving)
+        return servers
+
+    def _judge_claim(
+        self, failover: Failover, workload: Workload | None, claim: str, ready: list[Obj], servers: Mapping[str, Obj]
+    ) -> Seen:
+        """Return what this round shows of a claim that should be served."""
+        if claim in servers:
+            return Seen.SERVING if self._certainly_serves(servers[claim]) else Seen.NOT
+        for pod in _select_users(ready, claim):
+            if not self._watch.is_known_down(pod):  # it has not been dialed yet, or a firewall may be in the way
+                return Seen.NOT
+        # A node that the last leader has declared lost may have returned since, with its pod still Ready.
+        is_taking_over = failover.began < self._leads_since and self._parts.now() - self._leads_since < _TAKEOVER_S
+        if is_taking_over and workload is not None:
+            elsewhere = [pod for pod in _select_users(workload.pods, claim) if pod not in ready]
+            if any(map(is_ready, elsewhere)):
+                return Seen.NOT
+        return Seen.DOWN
+
+    def _certainly_serves(self, pod: Obj) -> bool:
         sightings = self._watch.sightings
-        if failures := [failure.since for pod in pods if (failure := sightings.unanswered.get(uid_of(pod)))]:
-            return {"probed": False, "unanswered_since": max(failures)}
-        unreached = [pod for pod in pods if not sightings.has_reached_run(pod)]
-        certainly_serve = all(is_probed(pod) and name_server(pod) not in sightings.reached for pod in unreached)
-        ready_at = max(Run.of(pod).ready_at for pod in pods)  # Kubernetes rounds down to whole seconds
-        was_unseen = (1 if failover.is_missed else failover.began) < ready_at + 1 < self._leads_since
-        end: dict[str, Any] = {"probed": certainly_serve}
-        if was_unseen and not failover.was_seen_starting:
-            end["until"] = ready_at
-        elif ready_at < failover.began < self._leads_since and self._parts.now() - self._leads_since < _TAKEOVER_S:
-            end["seen_down_at"] = failover.began  # a pod that stayed Ready may have been back before this leader came
-        return end
+        if uid_of(pod) in sightings.unanswered:
+            return False
+        if name_server(pod) in sightings.reached:
+            return sightings.has_reached_run(pod)
+        return is_probed(pod)  # without a probe, a pod is Ready before it serves
 
-    def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
+    # --- the beginning -----------------------------------------------------------------------------------------------
+
+    def _begin(
+        self, failover: Failover, workload: Workload, cause: str, start: OutageStart | None, data: Mapping[str, Any]
+    ) -> None:
+        failover.account.cause = cause
+        self._open_ledgers(failover, workload, start)
+        self._beginnings.note_node_loss(failover)
+        signs = {} if start is None else {"since": start.at, "since_by": start.by, "bound": start.is_bound}
+        self._journal.record_down(failover, workload, cause, outage=self.measure(failover).to_value(), **signs, **data)
+
+    def _open_ledgers(self, failover: Failover, workload: Workload | None, start: OutageStart | None) -> None:
+        """Enter the outage's beginning into each of its ledgers that lacks it. start: its earliest sign."""
+        found_at = failover.began if failover.is_inherited else self._parts.now()
+        for claim in failover.list_ledgers():
+            ledger = self._ledgers.get(failover.workload, claim)
+            if ledger.is_in_outage:
+                continue
+            ledger.spans = _spans.note_down_at(ledger.spans, found_at, f"it was found down on {failover.source}")
+            if start is not None:
+                ledger.spans = _spans.note_down_at(ledger.spans, start.at, start.by)
+            if start is not None and start.is_bound:
+                ledger.spans = _spans.note_served_until(ledger.spans, start.at, start.by)
+            if workload is not None:
+                self._ledgers.note_interrupted(workload, claim, self._watch.get_last_servers(workload.id).get(claim))
+
+    # --- a change of leader ------------------------------------------------------------------------------------------
+
+    def _inherit(self, failover: Failover, workload: Workload | None) -> None:
+        account = failover.account
+        self._open_ledgers(failover, None, account.old_start)
+        for claim in failover.claims if account.old_writers else ():
+            ledger = self._ledgers.get(failover.workload, claim)
+            ledger.writers = [replace(writer, uid=uid) for uid, writer in account.old_writers]
+            ledger.interrupted = account.old_servers.get(claim, "")
         failover.is_inherited = False
-        failover.writers.servers = dict.fromkeys(failover.claims, "") | failover.writers.servers
-        for pod in (pod for pod in pods if uid_of(pod) == failover.old_pod[1]):
+        if workload is None:
+            return
+
+        self._note_time_without_leader(failover, workload, max(account.watched_until, self._ledgers.watched_until))
+        for pod in workload.pods:
+            if uid_of(pod) != failover.old_pod[1]:
+                continue
             if failover.served is not None:
                 self._watch.inherit(failover.workload, pod, *failover.served)
+            # The last leader found this pod down although it was Ready, so being Ready shows nothing now.
             if is_ready(pod) and parse_time(condition(pod, "Ready").get("lastTransitionTime")) < failover.began:
                 self._watch.distrust(pod)
 
-    def _list_wanted_claims(self, failover: Failover, workload: Workload) -> set[str]:
-        """A claim has no replica count, and after a fence its operator may take a while to create the next pod."""
-        if workload.template or failover.is_observed:
-            return self._watch.list_wanted_claims(workload)
-        return set(workload.list_disks(self._catalog.cache))
+    def _note_time_without_leader(self, failover: Failover, workload: Workload, watched_until: float) -> None:
+        """A pod that was Ready before this leader came may have served since then, or since the last leader left."""
+        for claim in failover.list_ledgers():
+            ready_at = [Run.of(pod).ready_at for pod in _select_users(workload.pods, claim) if is_ready(pod)]
+            if ready_at and min(ready_at) + 1 < self._leads_since:  # Kubernetes rounds down to whole seconds
+                ledger = self._ledgers.get(failover.workload, claim)
+                ledger.spans = _spans.extend(ledger.spans, Seen.NOT, max(min(ready_at), watched_until))
 
-    def _describe_start(self, failover: Failover, workload: Workload) -> dict[str, Any]:
-        cache, source = self._catalog.cache, failover.source
-        users = [pod for pod in workload.pods if not failover.claims.isdisjoint(claims_of(pod))]
-        known = self._list_known_users(failover, workload.namespace) if failover.claims else workload.pods
-        ran = [pod for pod in known if node_of(pod) == source and has_run(pod) and not is_of_job(pod)]
-        served = set(map(uid_of, self._watch.get_last_servers(workload.id).values()))
-        old = [pod for pod in ran if is_ready(pod) and pod in workload.pods]
-        old = old or [pod for pod in known if uid_of(pod) in served] or ran
-        node = cache.get(NODE, source) or cache.last_seen(NODE, source)
-        found = find_outage_start(node, old, users)
-        if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):
-            return {"since": round(failover.fenced_at, 3), "since_by": "hamgr began to stop it", "bound": True}
-        return _encode_start(found)
+    def _note_watching(self, failover: Failover) -> None:
+        """Only a held failover or a long start keeps a Ready pod for long, so an ordinary one needs no such note."""
+        now = self._parts.now()
+        pause_s = max(_WATCH_EVERY_S, (now - failover.began) * _WATCH_SHARE)
+        is_due = now - max(failover.began, self._ledgers.watched_until) >= pause_s
+        if is_due and (failover.step.phase is Phase.WAITING or failover.unserving):
+            self._ledgers.note_watching()
 
-    def _list_known_users(self, failover: Failover, namespace: str) -> list[Obj]:
-        """Return the pods that mount its claims, and the last states of the deleted ones that the cache remembers."""
-        cache = self._catalog.cache
-        known = (*cache.list(POD, namespace), *cache.list_departed(POD))
-        return [pod for pod in known if namespace_of(pod) == namespace and failover.claims & {*claims_of(pod)}]
+    # --- the end -----------------------------------------------------------------------------------------------------
 
-    def _note_writers(self, failover: Failover, workload: Workload) -> None:
-        """Note the pods that served, and every later user of the claims. The cache forgets deleted pods."""
-        writers, last = failover.writers, self._watch.get_last_servers(workload.id)
-        for claim in sorted(failover.claims - writers.servers.keys()):
-            writers.servers[claim] = uid_of(last[claim]) if claim in last else ""
-            if claim in last:
-                writers.note(last[claim], self._name_slot(workload, last[claim]))
-        first = (writers.pods[uid].created_at for uid in writers.servers.values() if uid)
-        since, present = min(first, default=int(failover.began)), set(map(uid_of, workload.pods))
-        for pod in sorted(filter(node_of, self._list_known_users(failover, workload.namespace)), key=read_creation):
-            is_later = read_creation(pod) >= since and not (is_of_job(pod) and has_ended(pod))
-            if is_later or uid_of(pod) in present or uid_of(pod) in writers.pods:
-                writers.note(pod, self._name_slot(workload, pod))
+    def _end(
+        self, failover: Failover, workload: Workload | None, taking: list[FenceRecord], servers: Mapping[str, Obj]
+    ) -> None:
+        """servers: the pod of each claim that is still wanted."""
+        self._beginnings.note_passing_silence(failover)
+        bounds = self.measure(failover)
+        end = {"outage": bounds.to_value(), **self._judge_data(failover, workload, taking)}
+        if not servers:
+            self._journal.record_up(failover, workload, "", **end)
+            return
+        end["probed"] = all(map(self._certainly_serves, servers.values()))
+        if not bounds.is_upper_bound:
+            end["until"] = bounds.until
+        unanswered = self._watch.sightings.unanswered
+        if failures := [unanswered[uid_of(pod)].since for pod in servers.values() if uid_of(pod) in unanswered]:
+            end["unanswered_since"] = max(failures)
+        self._journal.record_up(failover, workload, node_of(servers[min(servers)]), **end)
+        self._watch.note_recovery(failover.workload, servers)
 
-    def _name_slot(self, workload: Workload, pod: Obj) -> str:
-        """Return a name that the pod shares with its replacements, or "" if they may write together."""
-        claim = min(written_claims(pod), default="")
-        is_alone = is_exclusive(self._catalog.cache.get(PVC, claim, workload.namespace)) and not is_of_job(pod)
-        parent = find_parent(pod)
-        return f"{parent[1] if parent else ''}/{claim}" if is_alone and not allows_sharing(workload.obj) else ""
-
-    def _judge_data(self, failover: Failover, taking: Iterable[FenceRecord]) -> dict[str, Any]:
+    def _judge_data(self, failover: Failover, workload: Workload | None, taking: list[FenceRecord]) -> dict[str, Any]:
         if not failover.claims:
             return {"verdict": str(DataVerdict.NO_DISK)}
-        fences = [e for e in taking if failover.is_recent(e) and (e.proofs or _has_released(e, failover.claims))]
-        pods = self._catalog.cache.list(POD, failover.workload.partition("/")[0])
-        staying = {uid_of(pod) for pod in pods if not (is_terminating(pod) or has_ended(pod))}
-        verdict = failover.writers.judge(staying - list_fenced_pods(fences), fences)
-        return {"verdict": str(verdict), "proved": verdict.is_proved}
+        fences = [record for record in taking if failover.is_recent(record) and _has_proof(record, failover.claims)]
+        verdicts = []
+        overlaps: list[float] = []
+        for ledger in self._list_ledgers(failover):
+            staying = self._ledgers.list_staying(failover.workload.partition("/")[0], ledger)
+            staying -= list_fenced_pods(fences)
+            verdicts.append(judge_data(ledger.writers, ledger.interrupted, staying, fences))
+            if ledger.overlapped_at is not None:
+                overlaps.append(ledger.overlapped_at)
+            # A fence that came too late for this verdict has still ended the pod, which matters for the next one.
+            for at, writer in enumerate(ledger.writers):
+                if writer.uid not in staying and any(is_ended_by(writer, fence) for fence in fences):
+                    ledger.writers[at] = replace(writer, is_fenced=True)
+        if workload is not None and workload.explain_data_outside_claim(self._parts.rehearsed.get(workload.id, ())):
+            verdicts.append(DataVerdict.OUTSIDE_CLAIM)
+        verdict = DataVerdict.choose_worst(verdicts)
+        data = {"verdict": str(verdict), "proved": verdict.is_proved}
+        return data | {"overlapped_at": text_of(max(overlaps))} if overlaps else data
 
 
-def _encode_start(start: OutageStart | None) -> dict[str, Any]:
-    return {} if start is None else {"since": start.at, "since_by": start.by, "bound": start.is_bound}
+def _select_users(pods: Collection[Obj], claim: str) -> list[Obj]:
+    """Return the pods that could serve the claim. A backup Job's pod serves no client."""
+    return [pod for pod in pods if claim in (NO_CLAIM, *claims_of(pod)) and not is_of_job(pod)]
 
 
 def _may_delete(record: FenceRecord, failover: Failover, pod: Obj) -> bool:
@@ -214,11 +307,11 @@ def _may_delete(record: FenceRecord, failover: Failover, pod: Obj) -> bool:
         return False
     if record.discovered:
         return any(each.uid == uid_of(pod) for each in record.pods)
-    return record.target.node == node_of(pod) and any(
-        each.name == failover.workload for each in record.target.protected
-    )
+    names = [each.name for each in record.target.protected]
+    return record.target.node == node_of(pod) and failover.workload in names
 
 
-def _has_released(record: FenceRecord, claims: Collection[str]) -> bool:
+def _has_proof(record: FenceRecord, claims: Collection[str]) -> bool:
+    """A fence of several workloads releases each disk as soon as that one is detached."""
     released = {proof.subject for proof in record.released}
-    return any(volume.claim in claims and volume.pv in released for volume in record.volumes)
+    return bool(record.proofs) or any(volume.claim in claims and volume.pv in released for volume in record.volumes)

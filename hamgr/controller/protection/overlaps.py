@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 
 from hamgr.api.status import Finding, some_of
@@ -17,25 +17,39 @@ from hamgr.protection.workloads import Workload
 class Overlaps:
     """Used by the control thread alone."""
 
-    def __init__(self, catalog: Catalog, journal: Journal) -> None:
-        self._catalog, self._journal = catalog, journal
+    def __init__(
+        self, catalog: Catalog, journal: Journal, note_in_ledger: Callable[[str, str], None] | None = None
+    ) -> None:
+        """note_in_ledger: takes the workload and the claim of each new overlap."""
+        self._catalog = catalog
+        self._journal = journal
+        self._note_in_ledger = note_in_ledger
         self._checked: list[Workload] = []
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
         """Record each new overlap. Return whether the findings have changed."""
-        if (workloads := self._catalog.list_workloads()) is self._checked:
+        workloads = self._catalog.list_workloads()
+        if workloads is self._checked:
             return False
-        before, self.findings, self._checked = self.findings, [], workloads
-        for workload in (each for each in workloads if len(each.pods) > 1 and sum(map(has_started, each.pods)) > 1):
-            for finding in self._report(workload):
+        self._checked = workloads
+        before = self.findings
+        self.findings = []
+        for workload in workloads:
+            if len(workload.pods) < 2 or sum(map(has_started, workload.pods)) < 2:
+                continue
+            for claim, finding in self._report(workload):
                 self.findings.append(finding)
-                if finding not in before:
-                    self._journal.record_overlap(workload, finding.text)
+                if finding in before:
+                    continue
+                self._journal.record_overlap(workload, finding.text)
+                if self._note_in_ledger is not None:
+                    self._note_in_ledger(workload.id, claim)
         return self.findings != before
 
-    def _report(self, workload: Workload) -> Iterator[Finding]:
-        cache, namespace = self._catalog.cache, workload.namespace
+    def _report(self, workload: Workload) -> Iterator[tuple[str, Finding]]:
+        cache = self._catalog.cache
+        namespace = workload.namespace
         parents = self._catalog.list_claim_users(namespace) if workload.kind is PVC else [(workload.kind, workload.obj)]
         writers = ClaimWriters(namespace, workload.pods, parents, partial(cache.get, PVC, namespace=namespace))
         for claim in workload.list_disks(cache):
@@ -46,4 +60,4 @@ class Overlaps:
                     "the application locks its files, they damage its data. Keep one replica, use the strategy "
                     f"Recreate, and check the data. If they may write together, run `{annotate}`"
                 )
-                yield Finding("two-servers", text, resource=workload.id, node=node_of(pods[0]))
+                yield claim, Finding("two-servers", text, resource=workload.id, node=node_of(pods[0]))

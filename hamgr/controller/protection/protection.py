@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
 
+from hamgr.api.incident import text_of
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.cib.options import Values
 from hamgr.cluster.membership import UP
@@ -70,7 +71,7 @@ class Protection:
         background.chores.append(replacement)
         self._diskless = DisklessPods(parts, leader, catalog, replacement)
         self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch, self._diskless)
-        self._overlaps = Overlaps(catalog, journal)
+        self._overlaps = Overlaps(catalog, journal, watch.ledgers.note_overlap)
         self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
         self._names: set[str] = set()
         self._tainted = 0  # nodes
@@ -126,6 +127,7 @@ class Protection:
         return replace(doc, protected=protected, findings=findings)
 
     def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
+        last = view.last_outages.get(workload.id)
         return WorkloadStatus(
             id=workload.id,
             replicas=workload.replicas,
@@ -136,6 +138,8 @@ class Protection:
             has_write_probe=workload.has_write_probe,
             report_only=explain_report_only(workload, options),
             starting_since=view.describe_start(workload),
+            last_outage_s=round(last.until - last.since, 3) if last else None,
+            last_outage_ended=text_of(last.until) if last else None,
         )
 
     def _report_taints(self) -> Iterator[Finding]:

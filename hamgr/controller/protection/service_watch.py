@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from math import inf
 
@@ -11,7 +11,8 @@ import structlog
 from hamgr.api.status import Finding
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._doubts import DOUBT_S, list_probe_events, report_doubts
-from hamgr.controller.protection._last_servers import LastServers, Run
+from hamgr.controller.protection._ledger import Run
+from hamgr.controller.protection._ledgers import Ledgers
 from hamgr.controller.protection._starts import Start, find_start
 from hamgr.controller.protection._writers import read_creation
 from hamgr.controller.protection.failover import NO_CLAIM
@@ -19,7 +20,7 @@ from hamgr.controller.protection.node_faults import find_node_fault, may_be_cut_
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.sightings import Sightings, name_run, name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
-from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
+from hamgr.kube.objects import STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import PodState, is_of_job, judge_pod, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set
@@ -59,10 +60,12 @@ class Service:
 
     def end_run(self, now: float) -> None:
         if self.since is not None:
-            took_s, self.since = now - self.since, None
+            took_s = now - self.since
+            self.since = None
             self.longest_s = max(self.longest_s, took_s)
             if took_s >= STEADY_S:
-                self.restarts, self.is_confirmed = count_restarts(self.pod), True
+                self.restarts = count_restarts(self.pod)
+                self.is_confirmed = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,13 +85,16 @@ class ServiceWatch:
     """Used by the control thread alone. It looks only at workloads that have changed, or are in trouble."""
 
     def __init__(self, parts: Parts, catalog: Catalog, sightings: Sightings, ask_pods: Callable[[], None]) -> None:
-        self._parts, self._catalog, self.sightings, self._ask_pods = parts, catalog, sightings, ask_pods
+        self._parts = parts
+        self._catalog = catalog
+        self._ask_pods = ask_pods
+        self.sightings = sightings
+        self.ledgers = Ledgers(parts, catalog)
         self._checked: tuple[object, ...] = (None,) * 5
         self._sound: dict[str, Workload] = {}  # as they were when they last served
         self._troubled: list[Workload] = []
         self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
-        self._last_servers = LastServers(parts, catalog.cache)
-        self._unserved_at: dict[tuple[str, str], float] = {}
+        self._unserved_at: dict[tuple[str, str], float] = {}  # by workload and claim
         self._undialed_at: dict[str, float] = {}  # by run
         self._cut_off: dict[str, str] = {}  # the runs that fell silent on a broken node and still are, by pod UID
         self.failed_pods: dict[str, str] = {}  # why each of these Ready pods does not serve, by UID
@@ -101,7 +107,10 @@ class ServiceWatch:
         Operators delete a failing pod. A replacement on the same node can get the same mount, so it takes its place.
         """
         known = self._services.get(workload, {})
-        for service in (known[claim] for claim in claims_of(pod) if claim in known and known[claim].is_confirmed):
+        for claim in claims_of(pod):
+            service = known.get(claim)
+            if service is None or not service.is_confirmed:
+                continue
             if uid_of(service.pod) == uid_of(pod):
                 return service
             if service.has_failed and node_of(service.pod) == node_of(pod):
@@ -126,7 +135,8 @@ class ServiceWatch:
         self._save(workload)
 
     def _save(self, workload: str) -> None:
-        self._last_servers.save(workload, {claim: e.run for claim, e in self._services[workload].items() if e.run})
+        runs = {claim: service.run for claim, service in self._services[workload].items() if service.run}
+        self.ledgers.note_runs(workload, runs)
 
     def distrust(self, pod: Obj) -> None:
         """Treat a Ready pod as down, as the last leader did, until this leader has checked it."""
@@ -135,134 +145,227 @@ class ServiceWatch:
 
     def ask(self, pods: frozenset[str]) -> None:
         """Have the servers of these pods dialed, whatever their status says."""
-        before, self.sightings.asked = self.sightings.asked, pods
-        if pods - before:
+        new = pods - self.sightings.asked
+        self.sightings.asked = pods
+        if new:
             self._ask_pods()
+
+    # --- whether a Ready pod serves ----------------------------------------------------------------------------------
+
+    def is_known_down(self, pod: Obj) -> bool:
+        """Return whether a Ready pod certainly does not serve."""
+        if self._explain_failure(pod):
+            return True
+        # A pod that was found down stays so for as long as it does not answer, even if its node looks sound again.
+        uid = uid_of(pod)
+        failure = self.sightings.unanswered.get(uid)
+        was_down = self._cut_off.get(uid) == name_run(pod) or uid in self.sightings.inherited
+        return failure is not None and not failure.excuse and was_down
 
     def is_back(self, pod: Obj) -> bool:
         """Return whether a Ready pod ends an outage. A server that hamgr knows gets a moment to answer first."""
-        if self._explain_failure(pod) or is_of_job(pod):
+        if self.is_known_down(pod) or is_of_job(pod):
             return False
-        sightings, now, uid = self.sightings, self._parts.now(), uid_of(pod)
-        if failure := sightings.unanswered.get(uid):
-            was_down = self._cut_off.get(uid) == name_run(pod) or uid in sightings.inherited
-            return bool(failure.excuse) or not (was_down or (now - failure.since < DOUBT_S and not is_probed(pod)))
-        if now - sightings.inherited.get(uid, -inf) < _FIRST_LOOK_S:
+        sightings = self.sightings
+        now = self._parts.now()
+        if failure := sightings.unanswered.get(uid_of(pod)):  # the failure may be hamgr's alone
+            return bool(failure.excuse) or is_probed(pod) or now - failure.since >= DOUBT_S
+        if now - sightings.inherited.get(uid_of(pod), -inf) < _FIRST_LOOK_S:
             return False
         is_never_reached = sightings.is_recalled and name_server(pod) not in sightings.reached
         if is_never_reached or sightings.has_reached_run(pod):
             return True
-        if (run := name_run(pod)) not in self._undialed_at:
+        run = name_run(pod)
+        if run not in self._undialed_at:
             self._undialed_at[run] = now
             self._ask_pods()
         return now - self._undialed_at[run] >= DOUBT_S
 
+    def _explain_failure(self, pod: Obj) -> str:
+        """Return why a Ready pod does not serve, or "". A failed dial counts only in a start, or on a broken node."""
+        if uid_of(pod) in self.sightings.probe_events and (kill := self._find_kill(pod)):
+            return f"container {kill.container} of pod {name_of(pod)} has failed its liveness probe"
+        failure = self.sightings.unanswered.get(uid_of(pod))
+        if failure is None:
+            return ""
+        if failure.is_starting:
+            return f"pod {name_of(pod)} takes no clients on port {failure.port} yet"
+        if failure.excuse or not find_node_fault(self._parts, self.sightings, node_of(pod), failure.since):
+            return ""
+        self._cut_off[uid_of(pod)] = name_run(pod)
+        return f"pod {name_of(pod)} does not answer on port {failure.port}"
+
+    def _find_kill(self, pod: Obj) -> PodEvent | None:
+        """A server that answers after the grace period was restarted, or its runtime never got the kill."""
+        grace_s = max((each.measure_grace_s(pod) for each in list_servers(pod)), default=0)
+        since = self.sightings.answered_at.get(uid_of(pod), 0.0) - grace_s - KILL_MARGIN_S
+        events = list_probe_events(self.sightings, pod)
+        return next((each for each in events if each.is_liveness_kill and each.last_at >= since), None)
+
+    # --- which claims should be served -------------------------------------------------------------------------------
+
     def list_wanted_claims(self, workload: Workload) -> set[str]:
         """Return the claims that should have a serving pod. Those of a pod that was scaled away need none."""
-        claims, spec = set(workload.list_disks(self._catalog.cache)), workload.obj["spec"]
-        staying = {claim for pod in workload.list_server_pods() if not is_terminating(pod) for claim in claims_of(pod)}
-        if not workload.template:
-            known = (*workload.pods, *(each.pod for each in self._services.get(workload.id, {}).values()))
-            return claims if staying or any(map(self._is_replaced, known)) else set()
+        claims = set(workload.list_disks(self._catalog.cache))
+        in_use = {claim for pod in workload.list_server_pods() if not is_terminating(pod) for claim in claims_of(pod)}
+        if not workload.template:  # the label is on a claim, so only its pods tell whether it is wanted
+            known = (*workload.pods, *self.get_last_servers(workload.id).values())
+            return claims if in_use or any(map(self._is_replaced, known)) else set()
         if not workload.replicas or is_terminating(workload.obj):
             return set()
         if workload.is_diskless(self._catalog.cache):
             return {NO_CLAIM}
-        first = (spec.get("ordinals") or {}).get("start", 0)
-        numbers = range(first, first + workload.replicas) if workload.kind is STATEFUL_SET else ()
-        numbered = (claim for n in numbers for claim in claims_of_set(name_of(workload.obj), spec, n).values())
-        return claims & {*numbered, *claims_of(workload.template), *staying}
+        wanted = {*in_use, *claims_of(workload.template)}
+        if workload.kind is STATEFUL_SET:
+            spec = workload.obj["spec"]
+            first = (spec.get("ordinals") or {}).get("start", 0)
+            for number in range(first, first + workload.replicas):
+                wanted.update(claims_of_set(name_of(workload.obj), spec, number).values())
+        return claims & wanted
 
     def _is_replaced(self, pod: Obj) -> bool:
+        """Return whether a controller creates another pod when this one is deleted."""
         users = self._catalog.list_claim_users(pod["metadata"]["namespace"])
         return any((kind, name_of(obj)) == find_parent(pod) and obj["spec"].get("replicas", 1) for kind, obj in users)
 
+    # --- each round --------------------------------------------------------------------------------------------------
+
     def find_interruptions(self, dead_nodes: Collection[str]) -> list[Interruption]:
         """Return the outages on live nodes, including those that have begun and ended since the last call."""
-        workloads, sightings = self._catalog.list_workloads(), self.sightings
+        workloads = self._catalog.list_workloads()
+        sightings = self.sightings
+        # Each of these is replaced as a whole when it changes.
         seen = workloads, sightings.reached, sightings.unanswered, sightings.probe_events, sightings.pod_networks
         if any(now is not before for now, before in zip(seen, self._checked, strict=True)):
-            self._checked, self._troubled = seen, self._select_changed(workloads)
+            self._checked = seen
+            self._troubled = self._select_changed(workloads)
         elif not self._troubled:
             return []
-        self.failed_pods, self.findings, before, self._unserved_at = {}, [], self._unserved_at, {}
+
+        unserved_at = self._unserved_at
+        self._unserved_at = {}
+        self.failed_pods = {}
         self.starts = {}
+        self.findings = []
         found: list[Interruption] = []
         for workload in self._troubled:
             try:
-                found += self._check(workload, dead_nodes, before)
+                found += self._check(workload, dead_nodes, unserved_at)
             except Exception:  # one odd object must not stop any failover
                 log.exception("workload_not_checked", workload=workload.id)
+
         self._troubled = [each for each in self._troubled if each.id not in self._sound]
         self._cut_off = {uid: run for uid, run in self._cut_off.items() if uid in sightings.unanswered}
-        self._undialed_at = self._undialed_at if self._troubled else {}
+        if not self._troubled:
+            self._undialed_at = {}
         return found
 
     def _select_changed(self, workloads: list[Workload]) -> list[Workload]:
-        self._last_servers.keep_only(names := {each.id for each in workloads})
-        for name in self._services.keys() - names:
+        for name in self._services.keys() - {each.id for each in workloads}:
             del self._services[name]
             self._sound.pop(name, None)
         has_doubts = bool(self.sightings.unanswered or self.sightings.probe_events or self.sightings.pod_networks)
-        return [w for w in workloads if self._sound.get(w.id) is not w or (has_doubts and self._is_doubted(w))]
+        changed = []
+        for workload in workloads:
+            if self._sound.get(workload.id) is not workload or (has_doubts and self._is_doubted(workload)):
+                changed.append(workload)
+        return changed
 
     def _is_doubted(self, workload: Workload) -> bool:
-        sightings, uids = self.sightings, map(uid_of, workload.pods)
-        has_sign = any(uid in sightings.unanswered or uid in sightings.probe_events for uid in uids)
-        return has_sign or any(may_be_cut_off(self._parts, sightings, pod) for pod in workload.pods)
+        sightings = self.sightings
+        for pod in workload.pods:
+            has_sign = uid_of(pod) in sightings.unanswered or uid_of(pod) in sightings.probe_events
+            if has_sign or may_be_cut_off(self._parts, sightings, pod):
+                return True
+        return False
 
     def _check(
-        self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
-    ) -> Iterator[Interruption]:
-        if workload.id not in self._services:
-            self._services[workload.id] = restored = {}
-            for claim, run, pod in self._last_servers.restore(workload):
-                restored[claim] = Service(pod, None, run.restarts, run=run)
-        now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), workload.list_server_pods()
-        for pod in pods:
-            if node_of(pod) not in dead_nodes and (start := find_start(self.sightings, pod, now)):
-                self.starts[uid_of(pod)] = start
-        for pod in (pod for pod in pods if is_serving(pod, dead_nodes)):
-            if why := self._explain_failure(pod):
-                self.failed_pods[uid_of(pod)] = why
-            else:
-                self.findings += report_doubts(self._parts, self.sightings, workload, pod)
-        known = self._services.get(workload.id, {})
-        self._services[workload.id] = services = {claim: known[claim] for claim in wanted & known.keys()}
+        self, workload: Workload, dead_nodes: Collection[str], unserved_at: Mapping[tuple[str, str], float]
+    ) -> list[Interruption]:
+        """Return the workload's interruptions. unserved_at: since when its claims were unserved at the last look."""
+        known = self._recall_services(workload)
+        wanted = self.list_wanted_claims(workload)
+        self._services[workload.id] = services = {claim: known[claim] for claim in sorted(wanted & known.keys())}
+        pods = workload.list_server_pods()
+        self._check_pods(workload, pods, dead_nodes)
+
         is_sound = not self._is_doubted(workload)
+        interruptions = []
         for claim in sorted(wanted):
-            users, last = [pod for pod in pods if claim in (NO_CLAIM, *claims_of(pod))], services.get(claim)
-            same = next((pod for pod in users if last and uid_of(pod) == uid_of(last.pod)), None)
-            up = [pod for pod in users if is_serving(pod, (), self.failed_pods)]  # `Outages` follows dead nodes
-            up = [pod for pod in up if not (last and pod is same and last.has_restarted(pod))]
-            if up:
-                pod = min(up, key=lambda each: (Run.of(each).ready_at, each is not same))
-                if last and (missed := self._describe_missed(workload, last, pod)):
-                    is_sound, last.is_interrupted = False, True
-                    yield replace(missed, claims=missed.claims if claim else frozenset())
-                else:
-                    is_sound &= self._note_service(services, claim, pod)
-                continue
-            is_sound = False
-            self._unserved_at[workload.id, claim] = since = unserved_at.get((workload.id, claim), now)
-            if last is not None:
-                if (reached := self.sightings.find_reached_run(last.pod)) is not None:
-                    last.is_confirmed, last.restarts = True, max(last.restarts, reached)
-                last.has_failed |= same is not None and not is_terminating(same)
-                last.end_run(now)
-            is_stranded = any(node_of(pod) in dead_nodes and (claim or not is_terminating(pod)) for pod in users)
-            if last is not None:
-                found = None if is_stranded else self._describe_end(workload, last, same, since)
-                last.is_interrupted |= is_stranded or found is not None
+            users = [pod for pod in pods if claim in (NO_CLAIM, *claims_of(pod))]
+            last = services.get(claim)
+            server = self._choose_server(users, last)
+            if server is None:
+                since = unserved_at.get((workload.id, claim), self._parts.now())
+                self._unserved_at[workload.id, claim] = since
+                found = self._check_unserved(workload, claim, users, dead_nodes)
+                is_sound = False
+            elif last is not None and (found := self._describe_missed(workload, last, server)):
+                last.is_interrupted = True
+                is_sound = False
             else:
-                found = None if is_stranded else self._describe_no_start(workload, claim, users, since)
+                found = None
+                is_sound &= self._note_service(services, claim, server)
             if found is not None:
-                yield replace(found, claims=found.claims if claim else frozenset())
+                interruptions.append(replace(found, claims=found.claims if claim else frozenset()))
+
         self._save(workload.id)
         if is_sound:
             self._sound[workload.id] = workload
         else:
             self._sound.pop(workload.id, None)
+        return interruptions
+
+    def _recall_services(self, workload: Workload) -> dict[str, Service]:
+        """A new leader takes them from the ledgers."""
+        if workload.id in self._services:
+            return self._services[workload.id]
+        runs = self.ledgers.list_runs(workload)
+        return {claim: Service(pod, None, run.restarts, run=run) for claim, run, pod in runs}
+
+    def _check_pods(self, workload: Workload, pods: list[Obj], dead_nodes: Collection[str]) -> None:
+        """Note the pods that are starting, and the Ready ones that do not serve or may not."""
+        for pod in pods:
+            if node_of(pod) not in dead_nodes and (start := find_start(self.sightings, pod, self._parts.now())):
+                self.starts[uid_of(pod)] = start
+            if not is_serving(pod, dead_nodes):
+                continue
+            if why := self._explain_failure(pod):
+                self.failed_pods[uid_of(pod)] = why
+            else:
+                self.findings += report_doubts(self._parts, self.sightings, workload, pod)
+
+    def _choose_server(self, users: list[Obj], last: Service | None) -> Obj | None:
+        """Return the pod that has been Ready for longest. One on a dead node counts, since `Outages` follows those."""
+        last_uid = uid_of(last.pod) if last else ""
+        candidates = []
+        for pod in users:
+            has_restarted = last is not None and uid_of(pod) == last_uid and last.has_restarted(pod)
+            if is_serving(pod, (), self.failed_pods) and not has_restarted:
+                candidates.append(pod)
+        return min(candidates, key=lambda pod: (Run.of(pod).ready_at, uid_of(pod) != last_uid), default=None)
+
+    def _check_unserved(
+        self, workload: Workload, claim: str, users: list[Obj], dead_nodes: Collection[str]
+    ) -> Interruption | None:
+        """Return the interruption of a claim without a serving pod, unless it is too early or a dead node's."""
+        since = self._unserved_at[workload.id, claim]
+        # A deleted pod without a disk holds nothing, so its dead node does not explain why no other one serves.
+        is_stranded = any(node_of(pod) in dead_nodes and (claim or not is_terminating(pod)) for pod in users)
+        last = self._services[workload.id].get(claim)
+        if last is None:
+            return None if is_stranded else self._describe_no_start(workload, claim, users, since)
+
+        same = next((pod for pod in users if uid_of(pod) == uid_of(last.pod)), None)
+        reached_after = self.sightings.find_reached_run(last.pod)
+        if reached_after is not None:  # a run that has answered was no crash, however short it was
+            last.is_confirmed = True
+            last.restarts = max(last.restarts, reached_after)
+        last.has_failed |= same is not None and not is_terminating(same)
+        last.end_run(self._parts.now())
+        found = None if is_stranded else self._describe_end(workload, last, same, since)
+        last.is_interrupted |= is_stranded or found is not None
+        return found
 
     def _note_service(self, services: dict[str, Service], claim: str, pod: Obj) -> bool:
         """Return whether the pod certainly serves."""
@@ -274,10 +377,16 @@ class ServiceWatch:
         if service.since is None:
             starts = (each.running_since for each in list_servers(pod))
             service.since = max(filter(None, starts), default=self._parts.now())
-        service.pod, service.run, service.has_failed, service.is_interrupted = pod, Run.of(pod), False, False
-        if is_probed(pod):
-            service.is_confirmed, service.restarts = True, count_restarts(pod)  # this restart has not failed
+        service.pod = pod
+        service.run = Run.of(pod)
+        service.has_failed = False
+        service.is_interrupted = False
+        if is_probed(pod):  # it has passed its probe, so this restart has not failed
+            service.is_confirmed = True
+            service.restarts = count_restarts(pod)
         return True
+
+    # --- what has interrupted a claim --------------------------------------------------------------------------------
 
     def _describe_missed(self, workload: Workload, last: Service, pod: Obj) -> Interruption | None:
         """Return an outage that began and ended between two looks, as while the leader changed. pod: is Ready now."""
@@ -310,17 +419,17 @@ class ServiceWatch:
 
     def _describe_deletion(self, workload: Workload, service: Service, since: float) -> Interruption:
         """since: when the pod was found gone."""
-        served, claims, cache = service.pod, frozenset(claims_of(service.pod)), self._catalog.cache
-        known = (find(POD, name_of(served), workload.namespace) for find in (cache.get, cache.last_seen))
-        last = next((each for each in known if each and uid_of(each) == uid_of(served)), served)
+        served = service.pod
+        claims = frozenset(claims_of(served))
+        last = self.ledgers.find_pod(workload.namespace, name_of(served), uid_of(served)) or served
         judged = judge_pod(last)
         is_planned = judged.state is not PodState.ENDED
         why = (judged.why if last.get("status") else "") or f"pod {name_of(last)} was deleted"
-        created = (read_creation(pod) for pod in workload.list_server_pods() if claims & {*claims_of(pod)})
-        since = min([since, *(at for at in created if at > read_creation(served))])
-        start = find_service_end(served, last, ready_at=service.run.ready_at if service.run else None) or OutageStart(
-            since, f"pod {name_of(last)} was gone", False
-        )
+        for pod in workload.list_server_pods():  # the old pod was gone at the latest when its replacement was created
+            if not claims.isdisjoint(claims_of(pod)) and read_creation(pod) > read_creation(served):
+                since = min(since, read_creation(pod))
+        start = find_service_end(served, last, ready_at=service.run.ready_at if service.run else None)
+        start = start or OutageStart(since, f"pod {name_of(last)} was gone", False)
         return Interruption(workload, claims, last, why, start, is_planned)
 
     def _describe_no_start(self, workload: Workload, claim: str, users: list[Obj], since: float) -> Interruption | None:
@@ -341,28 +450,6 @@ class ServiceWatch:
         return Interruption(workload, frozenset(claims_of(pod)), pod, why, start)
 
     def _find_start(self, last: Service, pod: Obj) -> OutageStart | None:
-        failure, ready_at = self.sightings.unanswered.get(uid_of(pod)), last.run.ready_at if last.run else None
-        return find_service_end(last.pod, pod, self._find_kill(pod), failure, ready_at)
-
-    def _find_kill(self, pod: Obj) -> PodEvent | None:
-        """A server that answers after the grace period was restarted, or its runtime never got the kill."""
-        grace_s = max((each.measure_grace_s(pod) for each in list_servers(pod)), default=0)
-        since = self.sightings.answered_at.get(uid_of(pod), 0.0) - grace_s - KILL_MARGIN_S
-        events = list_probe_events(self.sightings, pod)
-        return next((each for each in events if each.is_liveness_kill and each.last_at >= since), None)
-
-    def _explain_failure(self, pod: Obj) -> str:
-        """Return why a Ready pod does not serve, or "". A failed dial counts only in a start, or on a broken node."""
-        if uid_of(pod) in self.sightings.probe_events and (kill := self._find_kill(pod)):
-            return f"container {kill.container} of pod {name_of(pod)} has failed its liveness probe"
         failure = self.sightings.unanswered.get(uid_of(pod))
-        if failure and failure.is_starting:
-            return f"pod {name_of(pod)} takes no clients on port {failure.port} yet"
-        if (
-            not failure
-            or failure.excuse
-            or not find_node_fault(self._parts, self.sightings, node_of(pod), failure.since)
-        ):
-            return ""
-        self._cut_off[uid_of(pod)] = name_run(pod)
-        return f"pod {name_of(pod)} does not answer on port {failure.port}"
+        ready_at = last.run.ready_at if last.run else None
+        return find_service_end(last.pod, pod, self._find_kill(pod), failure, ready_at)

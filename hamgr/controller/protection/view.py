@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from hamgr.api.downtimes import Downtime
 from hamgr.api.incident import text_of
 from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus, Finding
 from hamgr.controller.protection._starts import Start
@@ -34,6 +35,7 @@ class FailoverView:
     contests: of the failovers that wait because several pods could take a disk.
     failed_pods: the UIDs of Ready pods that do not serve. doubts: about pods that may not serve.
     starts: the servers that have not served yet, by pod UID. killed_starts: about probes that have ended one.
+    unsure: the workloads whose outage is open only because a Ready pod has not answered hamgr.
     """
 
     dead_nodes: frozenset[str]
@@ -45,6 +47,8 @@ class FailoverView:
     doubts: Sequence[Finding] = ()
     starts: Mapping[str, Start] = field(default_factory=dict)
     killed_starts: Sequence[Finding] = ()
+    unsure: frozenset[str] = frozenset()
+    last_outages: Mapping[str, Downtime] = field(default_factory=dict)
 
     def is_serving(self, pod: Obj) -> bool:
         return is_serving(pod, self.dead_nodes, self.failed_pods)
@@ -55,35 +59,48 @@ class FailoverView:
         return text_of(min(times)) if times else None
 
     def describe(self, workload: str) -> FailoverStatus | None:
-        last, running = self.last.get(workload), [state for _, state in self.running.get(workload, ())]
+        last = self.last.get(workload)
+        running = [state for _, state in self.running.get(workload, ())]
         if not running:
             return last
         slowest = min(running, key=lambda state: FAILOVER_PHASES.index(state.phase))
         return replace(last or FailoverStatus(), phase=slowest.phase, reason=slowest.reason, since=slowest.since)
 
     def list_findings(self, workload: Workload, cache: Cache) -> Iterator[Finding]:
-        name, serving = workload.id, sum(map(self.is_serving, workload.pods))
+        name = workload.id
+        serving = [pod for pod in workload.pods if self.is_serving(pod)]
+        count = f"{name} has {len(serving)} of {workload.replicas} pods ready"
+        is_down = "may be down" if name in self.unsure else "is down"
+        severity = WARNING if serving or name in self.unsure else CRITICAL
+
         running = self.running.get(name, ())
         for node, state in running:
-            text = f"{name} is down on {node} ({state.phase}): {state.reason}"
-            yield Finding("workload-down", text, WARNING if serving else CRITICAL, name, node)
-        served = {claim for pod in filter(self.is_serving, workload.pods) for claim in claims_of(pod)}
-        # A StatefulSet that is scaled down keeps its surplus pod until the others are Ready.
-        observed = [e for e in self.observed.get(name, ()) if serving < workload.replicas or e.claims - served]
+            text = f"{name} {is_down} on {node} ({state.phase}): {state.reason}"
+            yield Finding("workload-down", text, severity, name, node)
+
+        # A StatefulSet that is scaled down keeps its surplus pod until the others are Ready, so the count can be full.
+        served = {claim for pod in serving for claim in claims_of(pod)}
+        lacks_pods = len(serving) < workload.replicas
+        observed = [each for each in self.observed.get(name, ()) if lacks_pods or each.claims - served]
         for outage in observed:
-            where = f" and is down on {outage.node}" if outage.node else ""
-            where = " while Kubernetes replaces its deleted pod" if outage.is_planned else where
-            text = f"{name} has {serving} of {workload.replicas} pods ready{where}: {outage.reason}"
-            severity = WARNING if serving or outage.is_planned else CRITICAL
-            yield Finding("workload-not-ready", text, severity, name, outage.node)
-        if running or observed or serving >= workload.replicas:
+            if outage.is_planned:
+                text = f"{count} while Kubernetes replaces its deleted pod: {outage.reason}"
+                yield Finding("workload-not-ready", text, WARNING, name, outage.node)
+            else:
+                where = f" and {is_down} on {outage.node}" if outage.node else ""
+                yield Finding("workload-not-ready", f"{count}{where}: {outage.reason}", severity, name, outage.node)
+
+        if running or observed or not lacks_pods:
             return
-        if (claims := workload.list_disks(cache)) or workload.is_diskless(cache):
-            others = (pod for pod in workload.pods if not (self.is_serving(pod) or is_terminating(pod)))
-            pod = find_next_pod(workload, claims) if claims else next(others, None)
-            pod = None if pod is None or self.is_serving(pod) else pod
-            start = self.starts.get(uid_of(pod)) if pod else None
-            facts = Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload))
-            why = start.text if start else choose_step(facts).reason
-            text = f"{name} has {serving} of {workload.replicas} pods ready: {why}"
-            yield Finding("workload-not-ready", text, resource=name)
+        if workload.list_disks(cache) or workload.is_diskless(cache):  # a first start, or one replica of several
+            yield Finding("workload-not-ready", f"{count}: {self._explain_unready(workload, cache)}", resource=name)
+
+    def _explain_unready(self, workload: Workload, cache: Cache) -> str:
+        if claims := workload.list_disks(cache):
+            pod = find_next_pod(workload, claims)
+        else:
+            pod = next((each for each in workload.pods if not (self.is_serving(each) or is_terminating(each))), None)
+        if pod is None or self.is_serving(pod):
+            return choose_step(Facts(is_down=True, why_no_pod=explain_missing_pod(workload))).reason
+        start = self.starts.get(uid_of(pod))
+        return start.text if start else choose_step(Facts(is_down=True, pod=pod)).reason

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
@@ -20,6 +21,8 @@ from hamgr.fencer.status_view import as_status, describe_end, describe_end_for_w
 from hamgr.masking import READ
 from hamgr.store.eventlog import EventLog
 
+_MOST_WAITS = 200
+
 log = structlog.get_logger("hamgr.controller")
 
 
@@ -35,6 +38,20 @@ class EventRecorder:
         kept = [] if events is None else list(map(Event.from_value, events.take_over()))
         self._before = {event.text for event in kept if event.level == "warning"}
         self.workload_events = [event for event in kept if event.code in WORKLOAD_EVENTS]
+        self.inherited = kept
+        # These date the outages of protected workloads.
+        self.losses: dict[str, Event] = {}  # of the nodes that are lost now
+        self.waits: deque[Event] = deque(maxlen=_MOST_WAITS)  # each time that a silent node got time to return
+        for event in kept:
+            self._note_node(event)
+
+    def _note_node(self, event: Event) -> None:
+        if event.code == "node" and event.level == "warning":
+            self.losses[event.node] = event
+        elif event.code == "node":
+            self.losses.pop(event.node, None)
+        elif event.code == "node_awaited":
+            self.waits.append(event)
 
     def has_warned(self, text: str) -> bool:
         """Whether an earlier leader has told this, and it is still in the log."""
@@ -48,6 +65,7 @@ class EventRecorder:
         if "reason" in data:
             data["reason"] = READ.masked(data["reason"])
         event = Event(at, code, READ.masked(text), level, node, resource, data)
+        self._note_node(event)
         if self._held is not None and _is_routine(event):
             self._held = None if code == "transition_ended" else [*self._held, event]
             return

@@ -2,9 +2,11 @@
 
 import pytest
 from fixtures.dialing_world import POLICY, DialingWorld
+from hamgr_sandbox.plain_workloads import PORT
 
 from hamgr.api.incident import text_of
 from hamgr.controller.protection.node_bars import BAR_S
+from hamgr.kube.kubelets import Heard
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC
 from hamgr.protection.workloads import PROTECTED
 
@@ -231,3 +233,16 @@ def test_a_server_that_answers_after_the_grace_period_of_its_kill_serves_and_sta
     world.add_event(event["reason"], event["message"])
     world.pass_time(120)
     assert (world.list_moves(), world.list_findings()) == ([], [])
+
+
+def test_a_policy_that_rejects_only_the_next_leader_causes_no_outage_of_a_server_without_a_probe(world):
+    main = world.kube.find(POD, "db-1")["spec"]["containers"][0]
+    main = {key: value for key, value in main.items() if not key.endswith("Probe")}
+    world.kube.change(POD, "db-1", spec={"containers": [main | {"ports": [{"containerPort": PORT}]}]})
+    world.listed["networkpolicies"] = [POLICY]
+    world.pass_time(10)
+    world._dial = lambda _address, _port: Heard.REFUSAL
+    world.lead()
+    for _ in range(130):
+        world.advance(60)
+    assert world.list_incidents() == ()

@@ -1,0 +1,155 @@
+"""The record of protected workloads' outages: a short line each, for a year. Pure.
+
+The event log has the details, but only of the last few incidents. The lines are stored in pages, so that a new one
+rewrites little, and whole pages are dropped. With all pages full, they take under 100 kB of the light profile's store.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from hamgr.api._bounds import LAST_TIME, Bounds
+from hamgr.api._data_verdict import DataVerdict
+from hamgr.api._incident_data import describe_verdict
+from hamgr.api.events import WORKLOAD_UP, Event
+from hamgr.api.incident import Incident, Outage, seconds, text_of
+from hamgr.api.incidents import incidents
+from hamgr.api.published import DOWNTIMES
+from hamgr.api.wire import from_value
+
+PAGE_LINES, MOST_PAGES = 50, 40
+KEPT_S = 366 * 86400
+_LONGEST_CAUSE = 80
+_SAME_S = 0.002  # the incident's times are rounded to milliseconds
+
+
+@dataclass(frozen=True, slots=True)
+class Downtime:
+    """One finished outage. Times are seconds since the epoch. verdict: a `DataVerdict`."""
+
+    workload: str
+    since: float
+    until: float
+    is_upper_bound: bool
+    is_planned: bool
+    verdict: str
+    cause: str
+
+    def __post_init__(self) -> None:
+        if not 0 <= self.since <= self.until < LAST_TIME:
+            raise ValueError("its times are not seconds since the epoch")
+
+    @classmethod
+    def of(cls, workload: str, bounds: Bounds, cause: str, verdict: str, *, is_planned: bool) -> Downtime:
+        if len(cause) > _LONGEST_CAUSE:
+            cause = f"{cause[: _LONGEST_CAUSE - 3]}..."
+        until = bounds.until or bounds.since
+        return cls(workload, bounds.since, until, bounds.is_upper_bound, is_planned, verdict, cause)
+
+    def to_incident(self) -> Incident:
+        """Return what is left of its incident. That has no events, and so the id 0."""
+        since, until = text_of(self.since), text_of(self.until)
+        took_s = round(self.until - self.since, 3)
+        outage = Outage(self.workload, since, "its outage began", until, took_s, served=self.is_upper_bound)
+        return Incident(
+            id=0,
+            began=since,
+            ended=until,
+            cause=f"{self.workload} was down: {self.cause}" if self.cause else f"{self.workload} was down",
+            ordered=self.is_planned,
+            nodes=(),
+            outages=(outage,),
+            steps=(),
+            data=describe_verdict(self.workload, DataVerdict.parse(self.verdict)),
+            data_certain=False,  # the line does not say whether the server synced its commits
+            over=True,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Page:
+    """follows: when the last outage of the page before it ended; 0 for the first page."""
+
+    lines: list[Downtime]
+    follows: float = 0.0
+
+    def __post_init__(self) -> None:
+        if not 0 <= self.follows < LAST_TIME:
+            raise ValueError("its time is not seconds since the epoch")
+
+    @property
+    def until(self) -> float:
+        return max((line.until for line in self.lines), default=self.follows)
+
+
+def name_page(number: int) -> str:
+    """Return its key below `DOWNTIMES`. The keys sort by age."""
+    return f"{number:08d}"
+
+
+def read_pages(values: Mapping[str, object]) -> list[Page]:
+    """Return the readable pages among a store's values, oldest first."""
+    pages = []
+    for key in sorted(values):
+        with suppress(ValueError):
+            if key.startswith(DOWNTIMES):
+                pages.append(from_value(Page, values[key], strict=False))
+    return pages
+
+
+def list_logged_downtimes(events: Sequence[Event]) -> Iterator[Downtime]:
+    """Yield a line for each finished outage of a protected workload in an event log."""
+    ends = [event for event in events if event.code == WORKLOAD_UP]
+    for incident in incidents(enumerate(events), ()) if ends else ():
+        for outage in incident.outages:
+            own = [up for up in ends if up.resource == outage.resource and up.at >= outage.until]
+            if outage.until and own:
+                bounds = Bounds(seconds(outage.since), outage.since_by, seconds(outage.until), outage.served)
+                verdict = str(DataVerdict.read(own[0]))
+                yield Downtime.of(outage.resource, bounds, incident.cause, verdict, is_planned=incident.ordered)
+
+
+def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list[Incident]:
+    """Return the incidents of the event log, and one for each line that the log has dropped, oldest first."""
+    starts: dict[str, list[float]] = {}
+    for incident in logged:
+        for outage in incident.outages:
+            starts.setdefault(outage.resource, []).append(seconds(outage.since))
+    older = []
+    for line in (line for page in pages for line in page.lines):
+        if not any(line.since - _SAME_S <= since <= line.until for since in starts.get(line.workload, ())):
+            older.append(line.to_incident())
+    return sorted([*older, *logged], key=lambda incident: incident.began)
+
+
+@dataclass(frozen=True, slots=True)
+class Total:
+    """One workload's or resource's downtime in a period. The flags say which kinds of figure the sum has."""
+
+    resource: str
+    outages: int
+    took_s: float
+    has_upper_bounds: bool
+    has_lower_bounds: bool
+
+
+def sum_downtimes(chosen: Iterable[Incident], since: float, now: float) -> list[Total]:
+    """Count only the time after `since`, and no second twice. An open outage counts until now."""
+    by_resource: dict[str, list[Outage]] = {}
+    for incident in chosen:
+        for outage in incident.outages:
+            if not outage.meant and (not outage.until or seconds(outage.until) >= since):
+                by_resource.setdefault(outage.resource, []).append(outage)
+    totals = []
+    for resource, outages in sorted(by_resource.items()):
+        took_s = 0.0
+        counted_until = since
+        for outage in sorted(outages, key=lambda each: each.since):
+            until = seconds(outage.until) if outage.until else now
+            took_s += max(until - max(seconds(outage.since), counted_until), 0.0)
+            counted_until = max(counted_until, until)
+        is_upper = [outage.served and bool(outage.until) for outage in outages]
+        totals.append(Total(resource, len(outages), round(took_s, 3), any(is_upper), not all(is_upper)))
+    return totals

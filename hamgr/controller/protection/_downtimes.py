@@ -1,0 +1,46 @@
+"""Appends each finished outage to the record of the last year. `hamgr.api.downtimes` has its format and bounds."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+
+from hamgr.api.downtimes import KEPT_S, MOST_PAGES, PAGE_LINES, Downtime, Page, list_logged_downtimes, name_page
+from hamgr.controller.parts import Parts
+from hamgr.masking import READ
+
+
+class Downtimes:
+    """Used by the control thread alone. last: each workload's latest outage."""
+
+    def __init__(self, parts: Parts) -> None:
+        self._parts = parts
+        self._stored = parts.cluster_state.downtimes
+        self._pages: dict[int, Page] = {}
+        for name in sorted(self._stored.names):
+            if name.isdecimal() and (page := self._stored.read(name, Page)):
+                self._pages[int(name)] = page
+        self.last = {line.workload: line for page in self._pages.values() for line in page.lines}
+        if not self._pages:  # an earlier version has kept its outages only in the event log
+            with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
+                for line in list_logged_downtimes(parts.recorder.inherited):
+                    self.add(line)
+
+    def add(self, line: Downtime) -> None:
+        last = self.last.get(line.workload)
+        if last is not None and last.since == line.since:  # two lost nodes can end in the same outage
+            return
+        line = replace(line, cause=READ.masked(line.cause))
+        self.last = self.last | {line.workload: line}
+        number = max(self._pages, default=1)
+        page = self._pages.get(number, Page([]))
+        if len(page.lines) >= PAGE_LINES:
+            number += 1
+            page = Page([], follows=page.until)
+        self._pages[number] = Page([*page.lines, line], page.follows)
+        self._stored.write(name_page(number), self._pages[number])
+
+        for old in sorted(self._pages)[:-1]:
+            if len(self._pages) > MOST_PAGES or self._pages[old].until < self._parts.now() - KEPT_S:
+                del self._pages[old]
+                self._stored.delete(name_page(old))

@@ -1,0 +1,95 @@
+"""A year of outages stays on record, within a bound, after the event log has dropped them."""
+
+import json
+import random
+import zlib
+
+import pytest
+from click.testing import CliRunner
+from fixtures.sick_world import DB, SickWorld
+
+from hamgr.api.downtimes import MOST_PAGES, PAGE_LINES, Downtime, read_pages
+from hamgr.api.published import DOWNTIMES
+from hamgr.api.status import StatusDoc, WorkloadStatus
+from hamgr.cli import incident
+from hamgr.cli.published import PublishedStore
+from hamgr.store.eventlog import _key
+
+DAY = 86400
+
+
+@pytest.fixture
+def world():
+    made = SickWorld()
+    made.time += 1000 * DAY
+    return made
+
+
+def interrupt(world, restarts, for_s):
+    world.run_server(is_ready=False, restarts=restarts)
+    world.pass_time(for_s)
+    world.run_server(restarts=restarts)
+    world.pass_time(1)
+
+
+def add_lines(world, count, every_s):
+    chance = random.Random(1)
+    for _ in range(count):
+        world.time += every_s
+        name = f"namespace-{chance.randrange(20)}/statefulset/database-{chance.randrange(1000)}"
+        since, until = (round(world.time - chance.uniform(*ago_s), 3) for ago_s in ((10, 50), (0, 10)))
+        cause = f"pod database-{chance.randbytes(5).hex()}-{chance.randbytes(3).hex()} is being deleted"
+        world.failovers._journal.downtimes.add(Downtime(name, since, until, True, False, "kept", cause))
+    world.pass_time(1)
+
+
+def list_incidents(world, monkeypatch, *arguments):
+    events = {_key(number): each.to_value() for number, each in enumerate(world.events, 1)}
+    monkeypatch.setattr(incident, "open_store", lambda _: PublishedStore("test", world.etcd.values | events))
+    monkeypatch.setattr(incident, "target", lambda _: None)
+    monkeypatch.setattr(incident, "published", lambda _: StatusDoc("test", protected=(WorkloadStatus(DB),)))
+    monkeypatch.setattr("time.time", lambda: world.time)
+    result = CliRunner().invoke(incident.incident, ["--since", *arguments], catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.stdout
+
+
+def test_outages_are_listed_once_each_with_a_total_also_after_the_log_has_dropped_them(world, monkeypatch):
+    interrupt(world, 1, 10)
+    world.time += 200 * DAY
+    world.events.clear()
+    world.lead()
+    interrupt(world, 2, 20)
+    header, old, recent, _, _, total = list_incidents(world, monkeypatch, "1y").splitlines()
+    assert (header.split()[0], old.split()[0], recent.split()[0].isdecimal()) == ("ID", "-", True)
+    assert total.split() == [DB, "2", "31", "s", "or", "more"]
+    listed = json.loads(list_incidents(world, monkeypatch, "1y", "-o", "json"))
+    assert [each["outages"][0]["took_s"] for each in listed] == [10.5, 20.5]
+    assert len(json.loads(list_incidents(world, monkeypatch, "30d", "-o", "json"))) == 1
+    assert "was down" in list_incidents(world, monkeypatch, "1y", "-o", "html")
+
+
+def test_the_outages_in_the_log_of_an_earlier_version_are_taken_over(world):
+    interrupt(world, 1, 10)
+    del world.etcd.values[f"{DOWNTIMES}00000001"]
+    for event in world.events:
+        event.data.pop("outage", None)
+    world.lead()
+    world.pass_time(1)
+    ((line,),) = (page.lines for page in read_pages(world.etcd.values))
+    assert (line.workload, line.until - line.since, line.verdict) == (DB, 10.5, "kept")
+
+
+def test_a_full_record_fits_its_bound_and_says_that_older_outages_were_dropped(world, monkeypatch):
+    add_lines(world, PAGE_LINES * (MOST_PAGES + 2), 60)
+    stored = {key: value for key, value in world.etcd.values.items() if key.startswith(DOWNTIMES)}
+    assert (len(stored), len(zlib.compress(json.dumps(stored).encode(), 1)) < 100_000) == (MOST_PAGES, True)
+    assert "were dropped" in list_incidents(world, monkeypatch, "1y").splitlines()[-1]
+    assert "were dropped" not in list_incidents(world, monkeypatch, "1h")
+
+
+def test_outages_are_dropped_only_after_a_year(world, monkeypatch):
+    add_lines(world, 500, DAY)
+    assert 366 <= sum(len(page.lines) for page in read_pages(world.etcd.values)) <= 366 + PAGE_LINES
+    assert "were dropped" not in list_incidents(world, monkeypatch, "1y")
+    assert "were dropped" in list_incidents(world, monkeypatch, "2y")
