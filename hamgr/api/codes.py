@@ -15,6 +15,7 @@ UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
 COMMITS_UNSYNCED = "commits-unsynced"
 START_KILLED = "start-killed"
+NODE_UNHEARD = "node-unheard"
 DATA_OUTSIDE_CLAIM, DATA_UNSURE = "data-outside-claim", "data-directory-unsure"
 
 
@@ -61,6 +62,7 @@ _OBSTACLES = {
     "no-configuration": Code(WARNING, NO, "Protect a workload, or apply a cluster file"),
     "no-leader": Code(CRITICAL, NO, _SEE_LEADER),
     "node-maintenance": Code(WARNING, NO, "Run `hamgr maintenance off NODE`"),
+    NODE_UNHEARD: Code(NOTICE, UNCHECKED, "Wait ten seconds"),  # a notice, so that a handover changes no exit code
     NOT_CHECKED: Code(WARNING, UNCHECKED, "Wait for the first check"),
     "plan-violation": Code(WARNING, NO, "Attach `hamgr report` to a bug report"),
     "resource-blocked": Code(CRITICAL, NO, "Fix the cause, then run `hamgr cleanup`"),

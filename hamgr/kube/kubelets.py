@@ -122,6 +122,11 @@ class Kubelets:
         with self._lock:
             return sorted(name for name, each in self._known.items() if each.is_failing and not each.has_answered)
 
+    def has_answered(self, name: str) -> bool:
+        """Whether this node's kubelet has answered a dial."""
+        known = self._known.get(name)
+        return known is not None and known.has_answered
+
     def has_reached(self, name: str) -> bool:
         """Whether a dial has ever got through to this node."""
         known = self._known.get(name)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from hamgr.api.causes import list_warnings
+from hamgr.api.codes import NODE_UNHEARD
 from hamgr.api.status import (
     CRITICAL,
     MOST_OF_A_KIND,
@@ -92,6 +93,8 @@ def _headline(doc: StatusDoc, led: bool, zone: tzinfo | None) -> str:
     """The summary in a line."""
     who = f"{doc.leader} leads" if led else "NONE leads"
     state = "maintenance" if doc.maintenance else VERDICTS[verdict(doc.found)]
+    if state == VERDICTS[0] and _list_unheard(doc):
+        state = "UNKNOWN"
     fencing = "" if doc.stonith_enabled else ", fencing is DISABLED"
     members = f"{doc.members} of {len(doc.nodes)} nodes with hamgrd"
     return f"{doc.cluster}: {state}{fencing}, {who}, {members}, {render_time(doc.updated_at, zone)}"
@@ -110,6 +113,8 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
             f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(list_warnings(doc))))}",
             code,
         )
+    if unheard := _list_unheard(doc):
+        return f"CLUSTER UNKNOWN: {escape_controls('; '.join(_in_short(unheard)))}", 0
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
     standby = sum(node.online and node.standby for node in doc.nodes)
     spare = f"{standby} standby node{_plural(standby)}, " if standby else ""
@@ -121,6 +126,10 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     if doc.has_only_workloads:
         return f"CLUSTER OK: {who}, {spare}{protected}", 0
     return f"CLUSTER OK: {who}, {spare}{f'{protected}, ' if doc.protected else ''}{instances} configured{warming}", 0
+
+
+def _list_unheard(doc: StatusDoc) -> list[Finding]:
+    return [notice for notice in doc.notices if notice.code == NODE_UNHEARD]
 
 
 def _in_short(findings: Iterable[Finding]) -> Iterator[str]:

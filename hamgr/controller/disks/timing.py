@@ -16,11 +16,13 @@ from hamgr.kube import attachers
 from hamgr.kube.attach_times import get_attach_time_s
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.objects import POD, VOLUME_ATTACHMENT, Obj, is_terminating, uid_of
+from hamgr.kube.objects import POD, VOLUME_ATTACHMENT, Obj, is_terminating, listed_in, uid_of
+from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
 
+_ATTACHER_LEASE_S = 20.0  # its Lease lasts 15 s, and a candidate tries every 5 s
 _LONGEST_GUESS_S = 5.0  # for each operation; the default wait for a silent node needs no more
 
 
@@ -38,34 +40,54 @@ class DiskTiming:
 
     def note_change(self, change: str, attachment: Obj, old: Obj | None) -> None:
         """Record each operation whose beginning and end this leader has seen."""
-        uid, now = uid_of(attachment), self._parts.clock()
+        uid = uid_of(attachment)
+        state = attachment_of(attachment)
         if change == "DELETED":
             self._finish(attachment, DETACH)
         elif is_terminating(attachment):
             if old is not None and not is_terminating(old) and attachment_of(old).attached:
-                self._begun[uid] = DETACH, now
-        elif attachment_of(attachment).attached:
+                self._begun[uid] = DETACH, self._parts.clock()
+            elif state.detach_error:  # the attacher's pause before its next try is not the disk's time
+                self._begun.pop(uid, None)
+        elif state.attached:
             self._finish(attachment, ATTACH)
+        elif state.attach_error:
+            self._begun.pop(uid, None)
         elif old is None:
-            self._begun[uid] = ATTACH, now
+            self._begun[uid] = ATTACH, self._parts.clock()
 
     def _finish(self, attachment: Obj, operation: str) -> None:
         begun, at = self._begun.pop(uid_of(attachment), ("", 0.0))
-        if begun == operation and (driver := (attachment.get("spec") or {}).get("attacher")):
-            state, took_ms = self._parts.cluster_state, round((self._parts.clock() - at) * 1000)
-            node = attachment_of(attachment).node
-            if operation == ATTACH or not (self._has_lost_attacher(node) or self._note_hang(driver, node, at)):
-                state.set_storage_samples(add_sample(state.storage_samples, driver, operation, took_ms))
+        driver = (attachment.get("spec") or {}).get("attacher")
+        if begun != operation or not driver:
+            return
+        took_s = self._parts.clock() - at
+        node = attachment_of(attachment).node
+        if self._may_have_waited(took_s, node if operation == DETACH else ""):
+            return
+        if operation == ATTACH or not self._note_hang(driver, node, at):
+            state = self._parts.cluster_state
+            state.set_storage_samples(add_sample(state.storage_samples, driver, operation, round(took_s * 1000)))
 
     def _is_lost(self, node: str) -> bool:
         return self._parts.cluster_state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED)
 
-    def _has_lost_attacher(self, node: str) -> bool:
-        """A detach that has waited for another attacher says nothing about the storage."""
-        if self._cache is None or not self._is_lost(node):
+    def _may_have_waited(self, took_s: float, left_node: str) -> bool:
+        """Return whether an operation that ends now may have waited for the API server or for another attacher.
+
+        Its time says nothing about the storage then. left_node: the node of a detach.
+        """
+        if self._cache is None:
             return False
-        pods = (*self._cache.list(POD, attachers.NAMESPACE), *self._cache.list_departed(POD))
-        return any(node_of(pod) == node and attachers.is_attacher(pod) for pod in pods)
+        if self._cache.back_for_s(VOLUME_ATTACHMENT) < took_s:
+            return True
+        # An attacher that a drain has evicted or a crash has ended keeps its Lease, and the next waits that out.
+        since = self._parts.now() - took_s - _ATTACHER_LEASE_S
+        for pod in filter(attachers.is_attacher, self._cache.list(POD, attachers.NAMESPACE)):
+            if is_terminating(pod) or self._is_lost(node_of(pod)) or _read_last_start(pod) > since:
+                return True
+        departed = filter(attachers.is_attacher, self._cache.list_departed(POD))
+        return self._is_lost(left_node) and any(node_of(pod) == left_node for pod in departed)
 
     def _note_hang(self, driver: str, node: str, began: float) -> bool:
         """Return whether a detach has hung. If one after another is overdue on live nodes, the storage is slow."""
@@ -112,6 +134,14 @@ class DiskTiming:
         if (file := self._parts.cluster.file) is not None:
             for text in describe_slow_storage(file.fencing, [*self.estimate().values(), *self.estimate_protected()]):
                 yield Finding("slow-storage", text)
+
+
+def _read_last_start(pod: Obj) -> float:
+    """Return when the pod was created, or one of its containers last started."""
+    stamps = [pod["metadata"].get("creationTimestamp")]
+    for container in listed_in(pod.get("status") or {}, "containerStatuses"):
+        stamps.append(((container.get("state") or {}).get("running") or {}).get("startedAt"))
+    return max(map(parse_time, stamps))
 
 
 def _guess_times(cache: Cache) -> dict[str, DiskTimes]:

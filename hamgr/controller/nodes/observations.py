@@ -34,6 +34,7 @@ _KEY_STAYS_TTLS = 3  # with a change of etcd's leader, which begins the lease an
 _KUBELET_ANSWERS_S = 2.0  # or it does not; its port is dialed for 1 s
 _LATE_S = 10.5  # kubelets renew their Lease each 10 s, give or take four hundredths
 _REPORTING_S = 15.0
+_NEW_S = 60.0  # by then a node that was never heard is late or lost
 _DIALS_PER_ROUND = 8
 
 log = structlog.get_logger(__name__)
@@ -268,6 +269,22 @@ class NodeObservations:
         if self._notice is None or self.seen_for_s() > _LATE_S:
             return []
         return [node for node in sorted(self.members) if node not in self._goodbyes and self.last_sign(node) is None]
+
+    def list_never_heard(self, nodes: Iterable[str]) -> set[str]:
+        """Return those of the nodes from which this daemon has had no sign of life since it started.
+
+        The first sight of a Lease is no sign, since it may be old. A virtual node has none, and is left out.
+        """
+        if self._leases is None or self.seen_for_s() > _NEW_S:
+            return set()
+        unheard = set()
+        for node in nodes:
+            has_beaten = self._notice is not None and self._notice.lived_s_ago(node) is not None
+            has_answered = self._kubelets is not None and self._kubelets.has_answered(node)
+            has_renewed = self._leases.previous_age_s(node) < inf
+            if self._leases.age_s(node) is not None and not (has_beaten or has_answered or has_renewed):
+                unheard.add(node)
+        return unheard
 
     def is_heard_by_peers(self, node: str) -> bool:
         """Whether the node's hamgrd is a member that a majority of the others has not reported as silent."""

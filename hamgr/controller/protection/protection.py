@@ -54,25 +54,33 @@ class Protection:
     ) -> None:
         """reached: where to keep the connections that worked. Without it, no pod is dialed."""
         assert background.kube is not None
-        self._parts, self._fences, self._catalog = parts, leader.fences, catalog
+        kube = background.kube
+        self._parts = parts
+        self._fences = leader.fences
+        self._catalog = catalog
         self._images = background.images
-        self._sweeper = TaintSweeper(parts, catalog, background.kube, background.inquiries.submit)
-        journal, reports = Journal(parts, background.kube_events.tell), KubeReports(background.kube, parts.wake)
-        self._retries = KubeletRetries(background.kube, parts.clock, parts.now)
-        background.chores += (reports, self._retries)
-        mover = DiskMover(background.kube, catalog.cache, parts.clock)
+        self._sweeper = TaintSweeper(parts, catalog, kube, background.inquiries.submit)
+
+        # The chores run in threads of their own, and share what they find through the sightings.
         sightings = Sightings()
-        self._bars = NodeBars(parts, background.kube, catalog, sightings, self._sweeper.find_stale_mount)
-        dials = PodDials(parts, background.kube, catalog, reached, sightings) if reached else None
-        background.chores += (self._bars, ProbeWatch(parts, background.kube, catalog, sightings))
-        background.chores += (dials, PodNetworks(parts, background.kube, catalog.cache, sightings)) if dials else ()
-        watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
-        replacement = ListedPodReplacement(background.kube, self._is_back)
+        reports = KubeReports(kube, parts.wake)
+        self._retries = KubeletRetries(kube, parts.clock, parts.now)
+        self._bars = NodeBars(parts, kube, catalog, sightings, self._sweeper.find_stale_mount)
+        dials = PodDials(parts, kube, catalog, reached, sightings) if reached else None
+        replacement = ListedPodReplacement(kube, self._is_back)
+        background.chores += (reports, self._retries, self._bars, ProbeWatch(parts, kube, catalog, sightings))
+        if dials is not None:
+            background.chores += (dials, PodNetworks(parts, kube, catalog.cache, sightings))
         background.chores.append(replacement)
+
+        journal = Journal(parts, background.kube_events.tell)
+        mover = DiskMover(kube, catalog.cache, parts.clock)
+        watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
         self._diskless = DisklessPods(parts, leader, catalog, replacement)
         self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch, self._diskless)
         self._overlaps = Overlaps(catalog, journal, watch.ledgers.note_overlap)
-        self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
+        self._known = Memo[set[str]]()
+        self._namespaces = Memo[set[str]]()
         self._names: set[str] = set()
         self._tainted = 0  # nodes
 
@@ -100,31 +108,50 @@ class Protection:
         if not self._catalog.is_complete:
             return False
         self._sweeper.advance(self._fences.records)
-        has_changed = self._parts.cluster.file is not None and self._diskless.advance()
-        has_changed |= self._parts.cluster.file is not None and self.failovers.advance()
+        has_changed = False
+        if self._parts.cluster.file is not None:
+            has_changed |= self._diskless.advance()
+            has_changed |= self.failovers.advance()
         has_changed |= self._overlaps.advance()
-        self._images.pull_for_replacements(waiting := self.failovers.list_waiting_pods())
+        waiting = self.failovers.list_waiting_pods()
+        self._images.pull_for_replacements(waiting)
         self._retries.follow(waiting)
+        has_changed |= self._bars.advance(self.failovers.acquitted_nodes)
+        has_changed |= self._has_removed_taint()
+        has_changed |= self._have_names_changed()
+        return has_changed
+
+    def _has_removed_taint(self) -> bool:
+        before = self._tainted
+        self._tainted = len(self._sweeper.list_tainted())
+        return self._tainted < before
+
+    def _have_names_changed(self) -> bool:
         workloads = self._catalog.list_workloads()
-        tainted, self._tainted = self._tainted, len(self._sweeper.list_tainted())
-        has_changed |= self._bars.advance(self.failovers.acquitted_nodes) or self._tainted < tainted
-        before, self._names = self._names, self._known.of((workloads,), lambda: {each.id for each in workloads})
-        return has_changed or (before is not self._names and before != self._names)
+        before = self._names
+        self._names = self._known.of((workloads,), lambda: {each.id for each in workloads})
+        return before is not self._names and before != self._names
 
     def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
         found = [*self._overlaps.findings, *self._diskless.findings, *self._report_taints()]
         options = self._parts.cluster.options() if workloads else Values({})
-        return partial(self._add_to, workloads, self.failovers.take_view(), options, found)
+        others = (node for node in self._parts.cluster_state.memberships if node != self._parts.settings.node)
+        view = replace(self.failovers.take_view(), unheard=frozenset(self._parts.observations.list_never_heard(others)))
+        return partial(self._add_to, workloads, view, options, found)
 
     def _add_to(
         self, workloads: list[Workload], view: FailoverView, options: Values, found: list[Finding], doc: StatusDoc
     ) -> StatusDoc:
         outages = (finding for each in workloads for finding in view.list_findings(each, self._catalog.cache))
-        protected = tuple(self._summarize(each, view, options) for each in workloads)
-        findings = (*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings)
-        return replace(doc, protected=protected, findings=findings)
+        unheard = (notice for each in workloads for notice in view.list_unheard(each))
+        return replace(
+            doc,
+            protected=tuple(self._summarize(each, view, options) for each in workloads),
+            findings=(*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings),
+            notices=(*unheard, *doc.notices),
+        )
 
     def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
         last = view.last_outages.get(workload.id)
@@ -145,12 +172,12 @@ class Protection:
     def _report_taints(self) -> Iterator[Finding]:
         for node in self._sweeper.list_tainted():
             name = name_of(node)
-            if self._parts.cluster_state.membership(name) in UP or name not in self._parts.cluster.nodes:
-                claim = self._sweeper.find_stale_mount(node)
-                until = (
-                    "the failover has ended and the disk has left"
-                    if ready(node)
-                    else "it is Ready and the failover has ended"
-                )
-                until = f"its kubelet has unmounted claim {claim}" if claim else until
-                yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)
+            if name in self._parts.cluster.nodes and self._parts.cluster_state.membership(name) not in UP:
+                continue  # the status says that it is down
+            if claim := self._sweeper.find_stale_mount(node):
+                until = f"its kubelet has unmounted claim {claim}"
+            elif ready(node):
+                until = "the failover has ended and the disk has left"
+            else:
+                until = "it is Ready and the failover has ended"
+            yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)

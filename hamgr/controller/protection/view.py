@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from hamgr.api.codes import NODE_UNHEARD
 from hamgr.api.downtimes import Downtime
 from hamgr.api.incident import text_of
 from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus, Finding
@@ -14,6 +15,7 @@ from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import Obj, is_terminating, uid_of
+from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection._serving import is_serving as is_serving
 from hamgr.protection.workloads import Workload
@@ -36,6 +38,7 @@ class FailoverView:
     failed_pods: the UIDs of Ready pods that do not serve. doubts: about pods that may not serve.
     starts: the servers that have not served yet, by pod UID. killed_starts: about probes that have ended one.
     unsure: the workloads whose outage is open only because a Ready pod has not answered hamgr.
+    unheard: the nodes from which a leader that has just started has had no sign of life.
     """
 
     dead_nodes: frozenset[str]
@@ -49,6 +52,7 @@ class FailoverView:
     killed_starts: Sequence[Finding] = ()
     unsure: frozenset[str] = frozenset()
     last_outages: Mapping[str, Downtime] = field(default_factory=dict)
+    unheard: frozenset[str] = frozenset()
 
     def is_serving(self, pod: Obj) -> bool:
         return is_serving(pod, self.dead_nodes, self.failed_pods)
@@ -94,6 +98,13 @@ class FailoverView:
             return
         if workload.list_disks(cache) or workload.is_diskless(cache):  # a first start, or one replica of several
             yield Finding("workload-not-ready", f"{count}: {self._explain_unready(workload, cache)}", resource=name)
+
+    def list_unheard(self, workload: Workload) -> Iterator[Finding]:
+        """A pod stays Ready for most of a minute after its node has died, so that alone shows nothing."""
+        nodes = {node_of(pod) for pod in workload.pods if self.is_serving(pod)} if self.unheard else set()
+        for node in sorted(nodes & self.unheard):
+            text = f"hamgr has just started and has not heard from {node}, so it does not know if {workload.id} serves"
+            yield Finding(NODE_UNHEARD, text, resource=workload.id, node=node)
 
     def _explain_unready(self, workload: Workload, cache: Cache) -> str:
         if claims := workload.list_disks(cache):

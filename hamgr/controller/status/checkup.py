@@ -32,7 +32,7 @@ from hamgr.store.leadership import Leadership
 from hamgr.store.shared import StoredRecord
 
 _CHEAP_S = 0.05  # of CPU; such checks are repeated for every status
-_SHARE = 0.02  # of a processor, for costlier ones
+_SHARE = 0.01  # of a processor, for costlier ones
 _NODES_SHOWN, _NODES_SHOWN_IN_ALL = 12, 1200
 _OF_PLACEMENT = ("no-failover", "no-second-node", "no-room")
 

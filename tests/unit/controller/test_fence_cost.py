@@ -7,6 +7,7 @@ from click.testing import CliRunner
 from fixtures.command_view import read_as_command
 from fixtures.leader_world import World, cluster_file
 
+from hamgr.api.incident import text_of
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, NodeState
@@ -25,10 +26,12 @@ resources:
 """
 
 
-def serve(more="", driver="d", departed=()):
+def serve(more="", driver="d", departed=(), present=()):
     pv = {"spec": {"csi": {"driver": driver, "volumeHandle": "h"}}}
     cache = SimpleNamespace(get=lambda *_: None, find_pv=lambda *_: pv, list=lambda *_, **__: [], changes=lambda *_: 0)
     cache.list_departed = lambda _kind: departed
+    cache.list = lambda _kind, namespace="", **_: list(present) if namespace == "kube-system" else []
+    cache.back_for_s = lambda _kind: float("inf")
     return World.serving(FILE + more, cache=cache)
 
 
@@ -170,3 +173,23 @@ def test_a_detach_that_waited_for_a_dead_attacher_is_not_measured(attachers_node
     world.lose("n1")
     move_disk(world, 8, 1)
     assert set(world.parts.cluster_state.storage_samples["d"]) == measured
+
+
+@pytest.mark.parametrize(("age_s", "detach_ms"), [(-60, ()), (3600, (20_800,))], ids=["just evicted", "long running"])
+def test_a_detach_that_waited_for_the_next_attacher_after_a_drain_is_not_measured(age_s, detach_ms):
+    present = []
+    world, _ = serve(present=present)
+    metadata = {"name": "csi", "namespace": "kube-system", "creationTimestamp": text_of(world.time - age_s)}
+    present.append({"metadata": metadata, "spec": {"nodeName": "n2", "containers": [{"name": "csi-attacher"}]}})
+    move_disk(world, 20.8, 5)
+    assert world.parts.cluster_state.storage_samples.get("d", {}).get("detach", ()) == detach_ms
+
+
+def test_an_attach_that_the_attacher_had_to_repeat_is_not_measured():
+    world, _ = serve()
+    new = {"metadata": {"name": "va", "uid": "u"}, "spec": {"attacher": "d", "nodeName": "n1"}}
+    failed = new | {"status": {"attachError": {"message": "the machine is busy"}}}
+    for attachment, old in ((new, None), (failed, new), (new | {"status": {"attached": True}}, failed)):
+        world.leader.disks.timing.note_change("MODIFIED" if old else "ADDED", attachment, old)
+        world.advance(16)
+    assert world.parts.cluster_state.storage_samples == {}
