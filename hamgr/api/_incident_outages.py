@@ -46,7 +46,8 @@ def _outages_of(story: Story, whole: str, decisions: list[Decision]) -> Iterator
     for fault in [one for one in story.noted if one.event.resource in {"", *parts} and is_fault(one.event)]:
         place = story.noted.index(fault)
         before, decided = part(story.noted[:place], story.fences)
-        over, aftermath_s = _outage(before, whole, decided), AFTERMATH_S if fault.event.resource else 0.0
+        over = _outage(before, whole, decided)
+        aftermath_s = AFTERMATH_S if fault.event.resource else 0.0
         if over is not None and over.until and fault.at - seconds(over.until) >= aftermath_s:
             yield over
             story, decisions = part(story.noted[place:], (f for f in story.fences if seconds(f.started_at) >= fault.at))
@@ -66,7 +67,9 @@ def _outage(story: Story, whole: str, decisions: list[Decision]) -> Outage | Non
         return None  # the demotion was refused, or has not begun
     since, by, served = min(known, default=(story.noted[0].at, "this began", False))
     if (drill := story.drill) and since < drill.at:
-        since, by, served = drill.at, "the drill began", True
+        since = drill.at
+        by = "the drill began"
+        served = True
     latest = {decision["resource"]: decision for decision in story.decisions}  # renamed ones are stopped by themselves
     last = [one for one in {one["resource"]: one for one in decisions}.values() if latest[one["resource"]].get("dest")]
     if copies:
@@ -108,7 +111,8 @@ def _since(story: Story, interrupted: Sequence[Decision], parts: set[str]) -> li
 
 def _seen_to_end(noted: Noted) -> Iterator[tuple[float, str, bool]]:
     """Yield when an instance last ran, according to the operation that stopped it or found it failed."""
-    name, began = noted.event.resource, noted.at - noted.event.data.get("took_ms", 0) / 1000
+    name = noted.event.resource
+    began = noted.at - noted.event.data.get("took_ms", 0) / 1000
     before = noted.event.data.get("before_at")
     if noted.event.code == "ailing" or (noted.task == "monitor" and noted.event.level != "info"):
         failed = (began, f"the monitor of {name} failed", False)
@@ -119,7 +123,8 @@ def _seen_to_end(noted: Noted) -> Iterator[tuple[float, str, bool]]:
 
 def _until(story: Story, since: float, wanted: set[str]) -> float | None:
     """Return when the last wanted resource started or recovered, or None if one is still down."""
-    waiting, until = set(wanted), None
+    waiting = set(wanted)
+    until = None
     for noted, serves in _turns(story, since, wanted):
         if serves:
             waiting.discard(noted.event.resource)
@@ -131,11 +136,13 @@ def _until(story: Story, since: float, wanted: set[str]) -> float | None:
 
 def _promoted_at(story: Story, since: float, instances: set[str]) -> float | None:
     """Return since when the clone has a promoted instance again, or None."""
-    promoted, until = next((one.event for one in story.ailing if one.event.resource in instances), None), None
+    promoted = next((one.event for one in story.ailing if one.event.resource in instances), None)
+    until = None
     for noted, serves in _turns(story, since, instances):
         is_promoted = promoted is not None and _is_same_instance(promoted, noted.event)
         if serves and (noted.task == "promote" or (is_promoted and noted.event.code == "recovered")):
-            promoted, until = noted.event, noted.at
+            promoted = noted.event
+            until = noted.at
         elif not serves and is_promoted:
             until = None
     return until

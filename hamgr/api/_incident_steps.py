@@ -34,7 +34,8 @@ def list_steps(story: Story) -> Iterator[Happened]:
     decided: list[str] = []
     ends = list(story.of("transition_ended"))
     for noted in reversed(story.noted):  # a transition's step lists the decisions that follow it
-        at, event = noted.at, noted.event
+        at = noted.at
+        event = noted.event
         match event.code:
             case "decision":
                 decided += _in_short(read_decision(event))

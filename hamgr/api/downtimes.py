@@ -50,7 +50,8 @@ class Downtime:
 
     def to_incident(self) -> Incident:
         """Return what is left of its incident. That has no events, and so the id 0."""
-        since, until = text_of(self.since), text_of(self.until)
+        since = text_of(self.since)
+        until = text_of(self.until)
         took_s = round(self.until - self.since, 3)
         outage = Outage(self.workload, since, "its outage began", until, took_s, served=self.is_upper_bound)
         return Incident(

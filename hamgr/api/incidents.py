@@ -57,22 +57,16 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
 
 def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> list[Story]:
     stories: list[Story] = []
-    last, busy = float("-inf"), False
+    last = float("-inf")
+    busy = False
     for number, event in events:
         at = read_time(event)
         is_deletion = event.code == "node_leaving" and event.data.get("deleted")
         if (event.code not in _TOLD and not is_deletion) or at is None:
             continue
-        another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
+        is_handover = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last leader may have left a transition unfinished
-        struck = (
-            not busy
-            and (is_fault(event) or is_observed_outage(event))
-            and stories
-            and _is_over_before(stories[-1], event)
-        )
-        ordered = is_order(event) and not busy and stories and _has_ended(stories[-1])
-        if another or struck or ordered or (is_drill(event) and not busy) or (not busy and at - last > _REST_S):
+        if is_handover or (not busy and _begins_story(stories, event, at - last)):
             stories.append(Story(_take_wait(stories, event, at)))
         stories[-1].noted.append(Noted(number, at, event))
         busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
@@ -81,6 +75,15 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         if fence.started_at and (story := _story_at(stories, seconds(fence.started_at))):
             story.fences.append(fence)
     return _joined(stories)
+
+
+def _begins_story(stories: Sequence[Story], event: Event, quiet_s: float) -> bool:
+    """For an event outside any transition. quiet_s: the time since the last event."""
+    if not stories or quiet_s > _REST_S or is_drill(event):
+        return True
+    if is_fault(event) or is_observed_outage(event):
+        return _is_over_before(stories[-1], event)
+    return is_order(event) and _has_ended(stories[-1])
 
 
 def _take_wait(stories: list[Story], loss: Event, at: float) -> list[Noted]:
@@ -148,7 +151,8 @@ def _story_at(stories: Sequence[Story], at: float) -> Story | None:
 
 
 def _told(story: Story, first: Noted, readings: Sequence[Numbered]) -> Incident:
-    outages, is_own = tuple(list_outages(story)), is_fault(first.event) or is_observed_outage(first.event)
+    outages = tuple(list_outages(story))
+    is_own = is_fault(first.event) or is_observed_outage(first.event)
     orders = [] if is_own else [noted.at for noted in story.of("order") if noted.at <= first.at]
     heard = [noted.event.data.get("heard_at", noted.at) for noted in story.lost.values()]
     began = min([first.at, *orders[-1:], *heard, *(seconds(outage.since) for outage in outages)])

@@ -48,7 +48,8 @@ class Phase(NamedTuple):
 def phases(incident: Incident) -> tuple[Phase, ...]:
     """Where the time went, until the incident ended. The later return of a node or a replica does not count."""
     found: list[Phase] = []
-    at_s, fences = 0.0, False
+    at_s = 0.0
+    fences = False
     if incident.outages and all(outage.spent for outage in incident.outages):
         for owner, took_s in max(incident.outages, key=lambda outage: sum(outage.spent.values())).spent.items():
             found.append(Phase(owner, at_s, at_s := at_s + took_s))
@@ -120,7 +121,8 @@ def _describe_clients(incident: Incident, zone: tzinfo | None) -> Iterator[str]:
         )
         return
     if resets.count:
-        first, last = time_of_day(resets.first, zone), time_of_day(resets.last, zone)
+        first = time_of_day(resets.first, zone)
+        last = time_of_day(resets.last, zone)
         when = f"at {first}" if first == last else f"from {first} to {last}"
         yield f"{scope} hamgr reset {resets.count} connection{'s' * (resets.count != 1)} {when}."
     else:

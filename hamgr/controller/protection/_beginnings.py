@@ -106,12 +106,14 @@ class Beginnings:
         if (loss := self._parts.recorder.losses.get(failover.source)) is None:
             return
         last_service = find_last_service(loss)
-        silent_at, silent_by = seconds(loss.at), f"{loss.node} was found silent"
+        silent_at = seconds(loss.at)
+        silent_by = f"{loss.node} was found silent"
         if last_service is not None:
             served_at, served_by, _ = last_service
             silent_at = min([silent_at, *(at for at, _ in self._list_waits(loss.node) if at > served_at)])
             if silent_at - served_at <= NOTICE_S:  # missing heartbeats date a crash closely, and a Lease does not
-                silent_at, silent_by = served_at, served_by
+                silent_at = served_at
+                silent_by = served_by
 
         for claim in failover.list_ledgers():
             ledger = self._ledgers.get(failover.workload, claim)

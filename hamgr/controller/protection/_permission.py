@@ -22,7 +22,8 @@ def explain_refusal(
         return "fencing is disabled (fencing-enabled: false)"
     if isinstance(target, str):
         return target
-    node, has_pod = placement.node, bool(placement.pods)
+    node = placement.node
+    has_pod = bool(placement.pods)
     is_node_ready = bool(ready(parts.observations.node_object(node) or {}))
     if held := explain_hold(target, node, is_node_ready or is_move, may_keep_pod=has_pod or is_move):
         return str(held.data["why"] if is_move else held)

@@ -37,7 +37,9 @@ class DiskMover:
     """Used by the control thread alone."""
 
     def __init__(self, kube: Kube, cache: Cache, clock: Callable[[], float]) -> None:
-        self._kube, self._cache, self._clock = kube, cache, clock
+        self._kube = kube
+        self._cache = cache
+        self._clock = clock
         self._jobs: dict[object, _Job] = {}
         self._own = Memo[list[Obj]]()
         self._swept_at = -inf
@@ -51,14 +53,16 @@ class DiskMover:
 
     def take_back_unused(self) -> None:
         """Detach what hamgr has attached for a pod that is gone. Kubernetes may never learn of that attachment."""
-        cache, now = self._cache, self._clock()
+        cache = self._cache
+        now = self._clock()
         if now - self._swept_at < _SWEEP_EVERY_S:
             return
         self._swept_at = now
         self._jobs = {key: job for key, job in self._jobs.items() if job.due_at > now - _SWEEP_EVERY_S}
         own = self._own.of((cache.changes(VOLUME_ATTACHMENT),), self._list_own_attachments)
         for attachment in own:
-            node, pv = cache.get(NODE, attachment["spec"]["nodeName"]), cache.get(PV, volumes.attached_pv(attachment))
+            node = cache.get(NODE, attachment["spec"]["nodeName"])
+            pv = cache.get(PV, volumes.attached_pv(attachment))
             if node and pv and volumes.volume_of(pv).unique_name not in volumes.in_use(node):
                 self._begin(attachment["metadata"]["name"], partial(take_back, self._kube, attachment, pv))
 
@@ -105,7 +109,9 @@ def move_disks(kube: Kube, node: str, actions: Sequence[tuple[DiskAction, Disk]]
 
 def take_back(kube: Kube, attachment: Obj, pv: Obj) -> None:
     """Detach by the attach-detach controller's rule: no pod there wants the disk, and its kubelet does not use it."""
-    found, volume, claim = volumes.attachment_of(attachment), volumes.volume_of(pv), pv["spec"].get("claimRef") or {}
+    found = volumes.attachment_of(attachment)
+    volume = volumes.volume_of(pv)
+    claim = pv["spec"].get("claimRef") or {}
     namespace = claim.get("namespace", "")
     if volumes.users_of_claim(pods.on_node(kube, found.node, namespace), namespace, claim.get("name", "")):
         return

@@ -37,7 +37,10 @@ class DisklessPods:
     """
 
     def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, replacement: ListedPodReplacement) -> None:
-        self._parts, self._leader, self._catalog, self._replacement = parts, leader, catalog, replacement
+        self._parts = parts
+        self._leader = leader
+        self._catalog = catalog
+        self._replacement = replacement
         self._due_at: dict[str, float] = {}  # by dead node
         self._looked_at = parts.clock()
         self.stranded: dict[str, tuple[Obj, str]] = {}
@@ -45,33 +48,44 @@ class DisklessPods:
 
     def advance(self) -> bool:
         """Return whether the findings have changed."""
-        parts, dead = self._parts, list_dead_nodes(self._parts, self._leader)
+        parts = self._parts
+        dead = list_dead_nodes(self._parts, self._leader)
         if dead == self._due_at.keys() and (not dead or parts.clock() - self._looked_at < _EVERY_S):
             return False
-        self._looked_at, before, self.stranded = parts.clock(), self.findings, {}
+        self._looked_at = parts.clock()
+        before = self.findings
+        self.stranded = {}
         self._due_at = {node: self._due_at.get(node) or self._choose_due_time(node) for node in dead}
         cleared = dead & self._leader.list_fenced_nodes()
         due: dict[str, list[Obj]] = {node: [] for node in cleared if parts.clock() >= self._due_at[node]}
         workloads = self._catalog.list_diskless()
         for workload in workloads:
-            stranded = [pod for pod in workload.pods if node_of(pod) in dead and not is_terminating(pod)]
-            holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, stranded))}
-            for pod in (pod for pod in stranded if not holds[node_of(pod)]):
-                due[node_of(pod)].append(pod)
-            if stranded:
-                self.stranded[workload.id] = stranded[0], max(holds.values())
-        dns = [pod for pod in self._catalog.list_dns_pods() if parts.settings.replaces_dns and node_of(pod) in due]
-        for pod in (pod for pod in dns if not is_terminating(pod)):
-            due[node_of(pod)].append(pod)
+            self._add_stranded_pods(workload, dead, due)
+        if parts.settings.replaces_dns:
+            for pod in self._catalog.list_dns_pods():
+                if node_of(pod) in due and not is_terminating(pod):
+                    due[node_of(pod)].append(pod)
         self._replacement.note_due(due)
         own = (pod for each in workloads for pod in each.pods)
         parts.abandoned[:] = (pod for pod in own if node_of(pod) in due and is_terminating(pod))
         self.findings = list(self._report_errors(pod for own in due.values() for pod in own))
         return before != self.findings
 
+    def _add_stranded_pods(self, workload: Workload, dead: Collection[str], due: dict[str, list[Obj]]) -> None:
+        """Add the workload's pods on dead nodes to those that are due for deletion, unless they have to stay."""
+        stranded = [pod for pod in workload.pods if node_of(pod) in dead and not is_terminating(pod)]
+        holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, stranded))}
+        for pod in stranded:
+            if not holds[node_of(pod)]:
+                due[node_of(pod)].append(pod)
+        if stranded:
+            self.stranded[workload.id] = stranded[0], max(holds.values())
+
     def _choose_due_time(self, node: str) -> float:
         """Every daemon hears the heartbeats, so a new leader finds the same time as the last one."""
-        parts, file, obj = self._parts, self._parts.cluster.file, self._parts.observations.node_object(node)
+        parts = self._parts
+        file = self._parts.cluster.file
+        obj = self._parts.observations.node_object(node)
         wait_s = SILENCE_S if file is None or file.fencing.wait is None else parse_ms(file.fencing.wait) / 1000
         silent_s = parts.observations.measure_silence_s(node) or parts.observations.measure_kubelet_silence_s(node)
         left_s = 0.0 if obj is None or is_declared_off(obj) else wait_s - max(silent_s, DETECTION_S)
@@ -83,7 +97,8 @@ class DisklessPods:
         if node not in due and parts.cluster.options().fencing:
             is_waiting = parts.clock() < self._due_at[node]
             return f"node {node} still has time to return" if is_waiting else self._explain_guard(node)
-        judge, placement = make_current_judge(parts, self._catalog.cache), Placement((workload,), node, frozenset())
+        judge = make_current_judge(parts, self._catalog.cache)
+        placement = Placement((workload,), node, frozenset())
         target = judge.describe(placement) or "; ".join(judge.find_refusals(placement))
         return explain_refusal(parts, target, placement, None)  # the node's fence has passed the guards
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.steps import Disk, Facts
@@ -22,34 +22,37 @@ def gather_facts(
     """records: the fences that have taken the workload, newest first. drivers: the trusted ones."""
     pod = find_next_pod(workload, failover.claims, list_fenced_pods(records))
     node = cache.get(NODE, node_of(pod)) if pod is not None else None
+    left_nodes = _find_left_nodes(failover, records)
+    claims = failover.claims.intersection(claims_of(pod)) if pod else failover.claims
     listed = {each.get("name") for each in listed_in((node or {}).get("status") or {}, "volumesAttached")}
-    detached = {
-        volume.pv: record.target.node
-        for record in reversed(records)
-        if failover.is_recent(record) and any(step.phase == Phase.DETACH for step in record.steps)
-        for volume in record.volumes
-        if volume.attachment_uid
-    }
-
-    def list_disks() -> Iterator[Disk]:
-        for claim in sorted(failover.claims.intersection(claims_of(pod)) if pod else failover.claims):
-            if (pv := cache.find_pv(workload.namespace, claim)) and csi_source(pv):
-                volume = volume_of(pv)
-                attachments = tuple(map(attachment_of, cache.indexed(VOLUME_ATTACHMENT, volume.pv)))
-                is_exclusive = volume.driver in drivers and not volume.multi_attach
-                is_freed = is_exclusive and pod is not None and detached.get(volume.pv, node_of(pod)) != node_of(pod)
-                if attachments or is_exclusive:  # another driver may not attach at all
-                    yield Disk(claim, volume, attachments, is_freed, volume.unique_name in listed)
-
-    disks = tuple(list_disks())
+    disks = []
+    for claim in sorted(claims):
+        pv = cache.find_pv(workload.namespace, claim)
+        if not (pv and csi_source(pv)):
+            continue
+        volume = volume_of(pv)
+        attachments = tuple(map(attachment_of, cache.indexed(VOLUME_ATTACHMENT, volume.pv)))
+        is_exclusive = volume.driver in drivers and not volume.multi_attach
+        has_moved = pod is not None and volume.pv in left_nodes and left_nodes[volume.pv] != node_of(pod)
+        if attachments or is_exclusive:  # another driver may not attach at all
+            disks.append(Disk(claim, volume, attachments, is_exclusive and has_moved, volume.unique_name in listed))
     return Facts(
         is_down=failover.is_down,
-        disks=disks,
+        disks=tuple(disks),
         pod=pod,
         why_no_pod=explain_missing_pod(workload),
-        is_old_node_gone=any(cache.get(NODE, name) is None for name in {*detached.values()}),
+        is_old_node_gone=any(cache.get(NODE, name) is None for name in left_nodes.values()),
         may_attach=node is not None and _may_attach(cache, workload.namespace, node, disks),
     )
+
+
+def _find_left_nodes(failover: Failover, records: Sequence[FenceRecord]) -> dict[str, str]:
+    """Return the node from which this failover's fences have last detached each PersistentVolume."""
+    found = {}
+    for record in reversed(records):
+        if failover.is_recent(record) and any(step.phase == Phase.DETACH for step in record.steps):
+            found.update({volume.pv: record.target.node for volume in record.volumes if volume.attachment_uid})
+    return found
 
 
 def list_fenced_pods(records: Sequence[FenceRecord]) -> set[str]:
@@ -57,10 +60,11 @@ def list_fenced_pods(records: Sequence[FenceRecord]) -> set[str]:
 
     A fence that has not deleted its pods yet may still skip them.
     """
-    done = (
-        each for each in records if each.outcome is not Outcome.FAILED and (each.proofs or each.phase is Phase.DETACH)
-    )
-    return {pod.uid for record in done for pod in record.pods}
+    fenced: set[str] = set()
+    for record in records:
+        if record.outcome is not Outcome.FAILED and (record.proofs or record.phase is Phase.DETACH):
+            fenced.update(pod.uid for pod in record.pods)
+    return fenced
 
 
 def find_next_pod(workload: Workload, claims: Collection[str], fenced: Collection[str] = ()) -> Obj | None:

@@ -43,23 +43,28 @@ class Loss(Enum):
 
 
 def list_dead_nodes(parts: Parts, leader: Leader) -> frozenset[str]:
-    down = (node for node, state in parts.cluster_state.memberships.items() if state not in UP)
-    return frozenset(
-        node for node in down if read_node_life(parts, node, leader.node_monitor.is_alive) in NodeLife.DEAD
-    )
+    dead = set()
+    for node, state in parts.cluster_state.memberships.items():
+        if state not in UP and read_node_life(parts, node, leader.node_monitor.is_alive) in NodeLife.DEAD:
+            dead.add(node)
+    return frozenset(dead)
 
 
 class Holders:
     """The view of one round. records: the latest state of all fences, newest first."""
 
     def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, records: Sequence[FenceRecord]) -> None:
-        self._parts, self._leader, self._catalog = parts, leader, catalog
+        self._parts = parts
+        self._leader = leader
+        self._catalog = catalog
         self.records = list(records)
         self._refusals: dict[str, Reason | None] = {}
         self.dead_nodes = list_dead_nodes(parts, leader)
-        sound, memberships = parts.observations.read_nodes().ready - self.dead_nodes, parts.cluster_state.memberships
-        judged = ((node, self._judge_loss(node, each)) for node, each in memberships.items() if node not in sound)
-        self.losses = {node: loss for node, loss in judged if loss is not None}
+        sound = parts.observations.read_nodes().ready - self.dead_nodes
+        self.losses: dict[str, Loss] = {}
+        for node, membership in parts.cluster_state.memberships.items():
+            if node not in sound and (loss := self._judge_loss(node, membership)):
+                self.losses[node] = loss
 
     @cached_property
     def _judge(self) -> Fenceability:
@@ -92,30 +97,37 @@ class Holders:
         return self.losses.get(placement.node) is Loss.DELETED and any(map(is_ready, placement.pods)) and not is_fencing
 
     def describe(self, failover: Failover, placement: Placement) -> Holder:
-        node, now = placement.node, self._parts.now()
+        node = placement.node
+        now = self._parts.now()
         here = [each for each in self.records if each.target.node == node]
         own = [each for each in here if failover.is_named_by(each) and failover.is_recent(each)]
         holder = _sum_up_attempts(node, own, failover.workload, now)
         running = [each for each in own if each.outcome is Outcome.PENDING and _takes(each, failover)]
-        if running:
-            note = next((render(step.code, step.data) for step in running[0].steps[-1:] if _is_wait(step.code)), "")
-            fencing = replace(holder, is_fencing=True, fence_note=note)
-            limit_s = _STALLED_S + _REQUESTS_TO_DETACH * self._parts.store_delay_s()
-            if self.losses.get(node) is not Loss.LOST or not all(_is_stalled(each, now, limit_s) for each in running):
-                return fencing
-            free = self._describe_unfenced(failover, placement, holder, here)
-            return free if free.fence and not (free.hold or free.unprovable or free.retry_in_s > 0) else fencing
-        return self._describe_unfenced(failover, placement, holder, here)
+        if not running:
+            return self._describe_unfenced(failover, placement, holder, here)
+
+        note = next((render(step.code, step.data) for step in running[0].steps[-1:] if _is_wait(step.code)), "")
+        fencing = replace(holder, is_fencing=True, fence_note=note)
+        limit_s = _STALLED_S + _REQUESTS_TO_DETACH * self._parts.store_delay_s()
+        if self.losses.get(node) is not Loss.LOST or not all(_is_stalled(each, now, limit_s) for each in running):
+            return fencing
+        # Another workload holds up the node's fence, so this one gets its own if that could begin at once.
+        alone = self._describe_unfenced(failover, placement, holder, here)
+        must_wait = alone.hold or alone.unprovable or alone.retry_in_s > 0
+        return alone if alone.fence and not must_wait else fencing
 
     def _describe_unfenced(
         self, failover: Failover, placement: Placement, holder: Holder, here: Sequence[FenceRecord]
     ) -> Holder:
-        node, loss = placement.node, self.losses.get(placement.node)
+        node = placement.node
+        loss = self.losses.get(placement.node)
         if loss is Loss.DELETED:
             text = f"the Node object {node} was deleted, but the machine still answers"
             return replace(holder, hold=f"{text}. To move the disk now, run `hamgr fence {node}`")
-        target, refusal = self.find_target(failover, placement), self.ask_guard(node)
-        if (hold := explain_refusal(self._parts, target, placement, refusal)) or isinstance(target, str):
+        target = self.find_target(failover, placement)
+        refusal = self.ask_guard(node)
+        hold = explain_refusal(self._parts, target, placement, refusal)
+        if hold or isinstance(target, str):
             return replace(holder, hold=hold)
         fence = self._choose_fence(placement, here)
         has_power = bool(self._judge.list_power_levels(node))
@@ -127,11 +139,14 @@ class Holders:
         return replace(holder, unprovable=target.unprovable, has_power=has_power, fence=fence)
 
     def _choose_fence(self, placement: Placement, here: Sequence[FenceRecord]) -> Fence | None:
-        node, loss = placement.node, self.losses.get(placement.node)
+        node = placement.node
+        loss = self.losses.get(placement.node)
         last = next((each for each in here if each.target.pods is None), None)
         is_running = last is not None and last.outcome is Outcome.PENDING
         detaches_first = self._leader.fences.config.levels_for(node)[0].level == volume.LEVEL.name
-        if loss is Loss.LOST:
+        if (
+            loss is Loss.LOST
+        ):  # the scheduler orders the node's fence; a workload's own comes only if that fails
             has_tried = last is not None and last.discovered and last.outcome is not Outcome.SUCCEEDED
             return Fence.WORKLOAD if has_tried and detaches_first else None
         if self._parts.cluster_state.membership(node) in UP or not detaches_first:
@@ -163,8 +178,11 @@ class Holders:
         return self._refusals[node]
 
     def begin_fence(self, failover: Failover, placement: Placement, kind: Fence) -> None:
-        parts, fences, node = self._parts, self._leader.fences, placement.node
-        why, by = reason(_STRANDED, workloads=placement.name, node=node), parts.settings.node
+        parts = self._parts
+        fences = self._leader.fences
+        node = placement.node
+        why = reason(_STRANDED, workloads=placement.name, node=node)
+        by = parts.settings.node
         if kind is not Fence.WORKLOAD:
             levels = self._judge.list_power_levels(node) if kind is Fence.POWER else ()
             orders = self._leader.fence_orders if parts.cluster_state.membership(node) in UP else fences
@@ -195,11 +213,13 @@ def _sum_up_attempts(node: str, own: Sequence[FenceRecord], workload: str, now: 
     over = [each for each in own if each.outcome is not Outcome.PENDING or workload in each.skipped]
     if not over:
         return Holder(node)
-    last, attempts = over[0], sum(each.reason.code == _STRANDED for each in over)
-    failure = (
-        Reason(last.tried[-1].code, last.tried[-1].data) if last.outcome is Outcome.FAILED and last.tried else None
-    )
+    last = over[0]
+    attempts = sum(each.reason.code == _STRANDED for each in over)
+    failure = None
+    if last.outcome is Outcome.FAILED and last.tried:
+        failure = Reason(last.tried[-1].code, last.tried[-1].data)
     why = last.skipped.get(workload) or failure
+    # A workload that the node's fence has skipped for an error gets its first own fence without a pause.
     is_first = not attempts and workload in last.skipped and why is not None and why.code not in _DECISIONS
     pause_s = 0.0 if is_first else doubled(_FIRST_PAUSE_S, max(attempts - 1, 0), _LONGEST_PAUSE_S)
     return Holder(

@@ -24,7 +24,8 @@ class KubeReports(Chore):
 
     def __init__(self, kube: Kube, on_news: Callable[[], None]) -> None:
         super().__init__()
-        self._kube, self._on_news = kube, on_news
+        self._kube = kube
+        self._on_news = on_news
         self._subjects: dict[str, tuple[str, float]] = {}  # by UID: the namespace, and since when it is followed
         self._due_at: dict[str, float] = {}
         self._reports: dict[str, KubeReport] = {}
@@ -32,7 +33,8 @@ class KubeReports(Chore):
 
     def follow(self, subjects: Iterable[Obj]) -> None:
         """Replace the objects whose Events are read."""
-        before, now = self._subjects, time.monotonic()
+        before = self._subjects
+        now = time.monotonic()
         self._subjects = {uid_of(each): before.get(uid_of(each), (namespace_of(each), now)) for each in subjects}
         if self._subjects and not before:
             self.wake()
@@ -44,7 +46,8 @@ class KubeReports(Chore):
         return self._events.get(uid_of(pod), ())
 
     def run_once(self) -> None:
-        subjects, now = self._subjects, time.monotonic()
+        subjects = self._subjects
+        now = time.monotonic()
         self._reports = {uid: report for uid, report in self._reports.items() if uid in subjects}
         self._events = {uid: events for uid, events in self._events.items() if uid in subjects}
         self._due_at = {uid: self._due_at.get(uid, -inf) for uid in subjects}

@@ -53,8 +53,12 @@ class Moves:
         watch: ServiceWatch,
         reports: KubeReports,
     ) -> None:
-        self._parts, self._leader, self._catalog = parts, leader, catalog
-        self._watch, self._sightings, self._reports = watch, watch.sightings, reports
+        self._parts = parts
+        self._leader = leader
+        self._catalog = catalog
+        self._watch = watch
+        self._sightings = watch.sightings
+        self._reports = reports
         self._unreached: dict[tuple[str, str], Failover] = {}  # by workload and node
 
     def find_placement(self, failover: Failover, workload: Workload) -> Placement | None:
@@ -76,21 +80,22 @@ class Moves:
         self, failover: Failover, workload: Workload, placement: Placement, records: Sequence[FenceRecord]
     ) -> Symptoms | None:
         """Return None while the node's kubelet does not report, because its pods' status is outdated then."""
-        parts, cache, node = self._parts, self._catalog.cache, placement.node
+        parts = self._parts
+        cache = self._catalog.cache
+        node = placement.node
         if not parts.observations.is_reporting(node) or cache.back_for_s(POD) < _API_BACK_S:
             failover.stage = ()
             return None
         pod = max(placement.users, key=lambda each: (has_run(each), is_terminating(each)), default=None)
-        attachments, moves = self._list_attachments(placement, placement.claims), self._list_moves(failover, records)
+        attachments = self._list_attachments(placement, placement.claims)
+        moves = self._list_moves(failover, records)
         failure = self._sightings.unanswered.get(uid_of(pod)) if pod else None
         if failure and failure.has_spoken:  # "starting up" forbids a move, like any other answer
             failure = None
         down_since = min(failover.began, failure.since) if failure else failover.began
         node_fault = find_node_fault(parts, self._sightings, node, down_since)
-        runs = pod and (uid_of(pod), is_terminating(pod), [each.running_since is None for each in list_servers(pod)])
-        disks = [(each.uid, each.attached) for each in attachments]
-        if (stage := (node, runs, disks, len(moves), node_fault and node_fault.is_unready)) != failover.stage:
-            failover.stage, failover.stage_since = stage, parts.clock()
+        stage = node, _describe_run(pod), [(each.uid, each.attached) for each in attachments], len(moves)
+        self._note_stage(failover, (*stage, node_fault and node_fault.is_unready))
         volumes = tuple(map(name_of, placement.find_volumes(cache).values()))
         last = next((each for each in moves[:1] if each.target.node == node and failover.is_recent(each)), None)
         was_stopped = last is not None and last.outcome is Outcome.SUCCEEDED and last.level.level == stop.LEVEL.name
@@ -112,13 +117,24 @@ class Moves:
         )
         return self._add_history(seen, workload, pod, moves) if pod else seen
 
+    def _note_stage(self, failover: Failover, stage: object) -> None:
+        """Any progress begins the waits for a fault anew."""
+        if stage != failover.stage:
+            failover.stage = stage
+            failover.stage_since = self._parts.clock()
+
     def _add_history(self, seen: Symptoms, workload: Workload, pod: Obj, moves: Sequence[FenceRecord]) -> Symptoms:
-        service, sightings = self._watch.find_service(workload.id, pod), self._sightings
+        service = self._watch.find_service(workload.id, pod)
+        sightings = self._sightings
         is_cured = service is not None and service.longest_s >= CURED_S
         trials = [] if is_cured else [each for each in moves if _has_replaced(each, pod)]
         left = [each for each in trials if each.target.node != seen.node]
         crashed_on = [each.target.node for each in trials if _read_cause(each) in (Cause.UNKNOWN, Cause.MOUNT)]
-        restarts = service.restarts if service else 0 if seen.node in crashed_on else None  # it got the same mount
+        restarts = None  # of the pod while it served
+        if service is not None:
+            restarts = service.restarts
+        elif seen.node in crashed_on:  # it has got the mount on which its predecessor crashed
+            restarts = 0
         failure = sightings.unanswered.get(uid_of(pod))
         can_reach = name_server(pod) in sightings.reached and not (failure and failure.excuse)
         has_spoken = failure is not None and failure.has_spoken
@@ -145,7 +161,9 @@ class Moves:
 
         Nothing shows whether they serve, so no outage is on record until the move begins. others: all open failovers.
         """
-        before, self._unreached, nodes = self._unreached, {}, self._parts.observations.read_nodes()
+        before = self._unreached
+        self._unreached = {}
+        nodes = self._parts.observations.read_nodes()
         for node in sorted(nodes.labels.keys() - nodes.ready - holders.dead_nodes):
             for placement in self._catalog.list_placements(node):
                 if any(each.workload == placement.name and each.claims & placement.claims for each in others):
@@ -154,17 +172,20 @@ class Moves:
                 suspect = self._unreached[placement.name, node] = before.get((placement.name, node), new)
                 seen = self.gather_symptoms(suspect, placement.workloads[0], placement, holders.records)
                 fault = diagnose(seen) if seen else None
-                is_hung = fault is not None and fault.is_due and fault.cause is Cause.RUNTIME
-                if fault and is_hung and not self.explain_hold(suspect, placement, fault, holders, others):
+                if fault is None or not fault.is_due or fault.cause is not Cause.RUNTIME:
+                    continue
+                if not self.explain_hold(suspect, placement, fault, holders, others):
                     self.begin(suspect, placement, fault, holders)
 
     def list_acquitted_nodes(self, failovers: Collection[Failover], records: Sequence[FenceRecord]) -> set[str]:
         """Return the nodes that were blamed for a failed start which has then followed the pod to another node."""
-        followed = (
-            each for each in failovers if (fault := each.step.fault) and fault.step and fault.cause is Cause.WORKLOAD
-        )
-        moves = (move for each in followed for move in self._list_moves(each, records))
-        return {each.target.node for each in moves if _read_cause(each) == Cause.FAILED_START}
+        acquitted: set[str] = set()
+        for failover in failovers:
+            fault = failover.step.fault
+            if fault and fault.step and fault.cause is Cause.WORKLOAD:
+                moves = self._list_moves(failover, records)
+                acquitted.update(move.target.node for move in moves if _read_cause(move) == Cause.FAILED_START)
+        return acquitted
 
     def _list_moves(self, failover: Failover, records: Sequence[FenceRecord]) -> list[FenceRecord]:
         """Return the workload's moves since the last `hamgr cleanup`, newest first."""
@@ -180,12 +201,13 @@ class Moves:
         if why := next(filter(None, (explain_report_only(each, options) for each in placement.workloads)), ""):
             is_starting = any(uid_of(pod) in self._watch.starts for pod in placement.pods)
             return why if is_starting else f"{why}{_offer_fence(placement)}"
-        if fault.cause is not Cause.NO_UNMOUNT_AFTER_STOP and (
-            why := self._explain_wide_fault(failover, placement.node, fault, others)
-            or self._explain_limit(failover, holders.records)
-        ):
-            return why
-        target, guard = holders.find_target(failover, placement), holders.ask_guard(placement.node)
+        if fault.cause is not Cause.NO_UNMOUNT_AFTER_STOP:  # that one only finishes a move that was allowed
+            why = self._explain_wide_fault(failover, placement.node, fault, others)
+            why = why or self._explain_limit(failover, holders.records)
+            if why:
+                return why
+        target = holders.find_target(failover, placement)
+        guard = holders.ask_guard(placement.node)
         if why := explain_refusal(self._parts, target, placement, guard, is_move=True):
             return why
         if not self._choose_levels(placement, fault):
@@ -201,7 +223,8 @@ class Moves:
         return f"most nodes have this fault ({some_of(struck)})" if is_wide else ""
 
     def _explain_limit(self, failover: Failover, records: Sequence[FenceRecord]) -> str:
-        now, moves = self._parts.now(), self._list_moves(failover, records)
+        now = self._parts.now()
+        moves = self._list_moves(failover, records)
         counted = (each.started_at for each in moves if _read_cause(each) != Cause.NO_UNMOUNT_AFTER_STOP)
         times = [at for at in counted if abs(now - at) < MOVES_WINDOW_S]
         if len(times) >= MOST_MOVES:
@@ -230,6 +253,13 @@ class Moves:
         why = reason(SICK_NODE, workloads=placement.name, cause=str(fault.cause), why=fault.text, step=fault.step)
         levels = self._choose_levels(placement, fault)
         holders.records.insert(0, self._leader.fences.fence_pod(target, why, self._parts.settings.node, levels))
+
+
+def _describe_run(pod: Obj | None) -> object:
+    """Return a value that changes when the pod is replaced or deleted, or one of its servers starts or ends."""
+    if pod is None:
+        return None
+    return uid_of(pod), is_terminating(pod), [each.running_since is None for each in list_servers(pod)]
 
 
 def _read_cause(record: FenceRecord) -> object:

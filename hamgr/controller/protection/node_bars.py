@@ -36,7 +36,10 @@ class NodeBars(Chore):
         self, parts: Parts, kube: Kube, catalog: Catalog, sightings: Sightings, find_stale_mount: Callable[[Obj], str]
     ) -> None:
         super().__init__()
-        self._parts, self._kube, self._catalog, self._sightings = parts, kube, catalog, sightings
+        self._parts = parts
+        self._kube = kube
+        self._catalog = catalog
+        self._sightings = sightings
         self._find_stale_mount = find_stale_mount
         self._marked = Memo[set[str]]()
         self._failed_starts: set[str] = set()  # nodes that have yet to get their taint
@@ -51,7 +54,8 @@ class NodeBars(Chore):
         acquitted: nodes that were blamed for a failed start which was not their fault.
         """
         self._acquitted = acquitted
-        cluster, workloads = self._parts.cluster, self._catalog.list_workloads()
+        cluster = self._parts.cluster
+        workloads = self._catalog.list_workloads()
         if cluster.file is None:
             self._may_bar = None if workloads else False
         else:
@@ -60,7 +64,8 @@ class NodeBars(Chore):
             is_wanted = self._is_wanted.of((workloads, options), lambda: any(moves_any))
             self._may_bar = None if options.maintenance else is_wanted
         # Not in `run_once`: a new leader publishes its first status before that runs.
-        before, self.findings = self.findings, self._reports.of((self._catalog.cache.changes(NODE),), self._report_bars)
+        before = self.findings
+        self.findings = self._reports.of((self._catalog.cache.changes(NODE),), self._report_bars)
         return before != self.findings
 
     def _report_bars(self) -> tuple[Finding, ...]:
@@ -79,20 +84,28 @@ class NodeBars(Chore):
         names = sorted(marked.union(self._failed_starts, self._sightings.pod_networks))
         nodes = [node for name in names if (node := cache.get(NODE, name))]
         self.notices = tuple(notice for node in nodes for notice in _report_old_condition(node))
-        for node in nodes if self._may_bar is not None else ():
-            with suppress(Conflict, NotFound):
-                if (value := self._choose_value(node)) != find_sick_taint(node).get("value", ""):
-                    set_sick_taint(self._kube, node, value)
-                    if value:
-                        self.news.append(("node_barred", f"node {name_of(node)} gets the taint {SICK}={value}"))
+        if self._may_bar is None:
+            return
+        for node in nodes:
+            with suppress(Conflict, NotFound):  # the next run sees the Node as it is then
+                self._update_taint(node)
                 self._failed_starts.discard(name_of(node))
+
+    def _update_taint(self, node: Obj) -> None:
+        value = self._choose_value(node)
+        if value == find_sick_taint(node).get("value", ""):
+            return
+        set_sick_taint(self._kube, node, value)
+        if value:
+            self.news.append(("node_barred", f"node {name_of(node)} gets the taint {SICK}={value}"))
 
     def _list_marked(self) -> set[str]:
         nodes = self._catalog.cache.list(NODE)
         return {name_of(node) for node in nodes if find_sick_taint(node) or explain_bad_condition(node)}
 
     def _choose_value(self, node: Obj) -> str:
-        taint, works = find_sick_taint(node), self._sightings.pod_networks.get(name_of(node))
+        taint = find_sick_taint(node)
+        works = self._sightings.pod_networks.get(name_of(node))
         value = taint.get("value")
         is_recent = abs(self._parts.now() - parse_time(taint.get("timeAdded"))) < BAR_S
         if value == sick_taint.STALE_MOUNT and self._find_stale_mount(node):
@@ -115,7 +128,8 @@ def _report_old_condition(node: Obj) -> Iterator[Finding]:
 
 def _report(node: Obj) -> Iterator[Finding]:
     if why := explain_sickness(node):
-        name, remedy = name_of(node), "Repair or reboot the node, and hamgr removes the taint"
+        name = name_of(node)
+        remedy = "Repair or reboot the node, and hamgr removes the taint"
         if find_sick_taint(node).get("value") == sick_taint.FAILED_START:
             remedy = (
                 f"Check its CSI and network plugins. The taint ends after {BAR_S / 60:g} minutes, or with "

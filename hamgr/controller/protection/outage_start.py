@@ -44,7 +44,8 @@ def find_service_end(
     ready_at: float | None = None,
 ) -> OutageStart | None:
     """For a pod on a live node. served: the same pod as it last served. ready_at: since when it had served."""
-    name, signs = name_of(pod), [find_outage_start(None, [pod], ())]
+    name = name_of(pod)
+    signs = [find_outage_start(None, [pod], ())]
     began = {each.name: each.running_since for each in list_main_containers(served)}
     for server in list_main_containers(pod):
         exits = ((server.status.get(key) or {}).get("terminated") or {} for key in ("state", "lastState"))

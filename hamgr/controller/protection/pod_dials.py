@@ -62,6 +62,12 @@ class _Target:
     # It has failed for so long on a sound node that no later fault of the node is the cause.
     is_unexplained: bool = False
 
+    def begin_anew(self) -> None:
+        """Forget its failures, and dial it as soon as that is allowed."""
+        self.due_at = 0.0
+        self.failing_since = None
+        self.failure = None
+
 
 class PodDials(Chore):
     """The store has the connections that worked, because the next leader may begin after the fault."""
@@ -78,8 +84,12 @@ class PodDials(Chore):
         dial: Dial = dial_pod,
     ) -> None:
         super().__init__()
-        self._parts, self._kube, self._catalog, self._record = parts, kube, catalog, record
-        self._sightings, self._dial = sightings, dial
+        self._parts = parts
+        self._kube = kube
+        self._catalog = catalog
+        self._record = record
+        self._sightings = sightings
+        self._dial = dial
         self._stored: dict[str, Reached] | None = None
         self._reached: dict[str, Reached] = {}
         self._followed: list[Workload] = []
@@ -122,33 +132,45 @@ class PodDials(Chore):
         return reached
 
     def _list_ailing_nodes(self) -> set[str]:
-        nodes, since = self._catalog.cache.list(NODE), self._parts.now() - _EXCUSED_S
+        nodes = self._catalog.cache.list(NODE)
+        since = self._parts.now() - _EXCUSED_S
         return {name_of(node) for node in nodes if ready(node) is False or explain_bad_condition(node, since)}
 
     def _follow_pods(self) -> None:
         if (workloads := self._catalog.list_workloads()) is self._followed:
             return
-        before, self._targets, self._followed = self._targets, {}, workloads
-        for pod in (pod for each in workloads for pod in each.list_server_pods() if claims_of(pod)):
-            target = before.get(uid_of(pod))
-            if target is None or target.pod is not pod:
-                if not address_of(pod) or pod["status"].get("phase") != "Running":
-                    continue
-                run, reached = name_run(pod), self._reached.get(name_server(pod))
-                if target is None or target.run != run:
-                    target = _Target(pod, run, self._parts.now() + _RARELY_S if reached and reached.run == run else 0.0)
-                elif is_ready(pod) != is_ready(target.pod):
-                    target.due_at, target.failing_since, target.failure = 0.0, None, None
-                target.pod = pod
-            self._targets[uid_of(pod)] = target
+        before = self._targets
+        self._targets = {}
+        self._followed = workloads
+        for workload in workloads:
+            for pod in filter(claims_of, workload.list_server_pods()):
+                if target := self._follow_pod(pod, before.get(uid_of(pod))):
+                    self._targets[uid_of(pod)] = target
         if len(self._reached) > len(self._targets):
             kept = {f"{each.namespace}/{claim}" for each in workloads for claim in each.list_disks(self._catalog.cache)}
             kept.update(name_server(each.pod) for each in self._targets.values())
             self._reached = {name: each for name, each in self._reached.items() if name in kept}
             self._admitted &= kept
 
+    def _follow_pod(self, pod: Obj, target: _Target | None) -> _Target | None:
+        """Return None for a pod that cannot be dialed. target: as of the pod's last state."""
+        if target is not None and target.pod is pod:
+            return target
+        if not address_of(pod) or pod["status"].get("phase") != "Running":
+            return None
+        run = name_run(pod)
+        if target is None or target.run != run:
+            # A change of leader must not cost every server another connection.
+            has_answered = name_server(pod) in self._reached and self._reached[name_server(pod)].run == run
+            return _Target(pod, run, self._parts.now() + _RARELY_S if has_answered else 0.0)
+        if is_ready(pod) != is_ready(target.pod):
+            target.begin_anew()
+        target.pod = pod
+        return target
+
     def _connect(self, suspected_nodes: Collection[str]) -> None:
-        now, sightings = self._parts.now(), self._sightings
+        now = self._parts.now()
+        sightings = self._sightings
 
         def is_suspected(target: _Target) -> bool:
             return node_of(target.pod) in suspected_nodes or uid_of(target.pod) in sightings.asked
@@ -163,7 +185,7 @@ class PodDials(Chore):
         due = []
         for uid, target in self._targets.items():
             if not (is_ready(target.pod) or is_suspected(target)):  # the kubelet already reports it
-                target.due_at, target.failing_since, target.failure = 0.0, None, None
+                target.begin_anew()
             elif is_due(uid, target) and not is_lost(self._parts, node_of(target.pod)):
                 due.append(target)
         due.sort(key=lambda each: (name_server(each.pod) not in self._reached, each.dialed_at))
@@ -179,7 +201,8 @@ class PodDials(Chore):
         if name in self._reached and self._reached[name].port != port:
             del self._reached[name]
         if port is None:
-            target.due_at, target.failure = self._parts.now() + _NEVER_REACHED_S, None
+            target.due_at = self._parts.now() + _NEVER_REACHED_S
+            target.failure = None
             target.dialed_at = self._parts.now()
         return port
 
@@ -265,7 +288,8 @@ class PodDials(Chore):
 
     def _list_policies(self, pod: Obj) -> list[Obj] | None:
         """Return the NetworkPolicies that limit who reaches the pod, or None without the right. Raises KubeError."""
-        namespace, now = namespace_of(pod), self._parts.clock()
+        namespace = namespace_of(pod)
+        now = self._parts.clock()
         read_at, listed = self._policies.get(namespace, (-inf, None))
         if now - read_at >= _POLICIES_LAST_S:
             try:
@@ -280,7 +304,8 @@ class PodDials(Chore):
         unanswered = {uid: each.failure for uid, each in self._targets.items() if each.failure}
         sightings.answered_at = {uid: each.answered_at for uid, each in self._targets.items() if each.answered_at > 0}
         if unanswered != sightings.unanswered or self._reached != sightings.reached:
-            sightings.reached, sightings.unanswered = dict(self._reached), unanswered
+            sightings.reached = dict(self._reached)
+            sightings.unanswered = unanswered
             self._parts.wake()
         closed = sorted(namespace for namespace, (_, listed) in self._policies.items() if listed is None)
         text = (

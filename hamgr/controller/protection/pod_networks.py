@@ -40,13 +40,18 @@ class PodNetworks(Chore):
 
     def __init__(self, parts: Parts, kube: Kube, cache: Cache, sightings: Sightings, dial: Dial = reach_pod) -> None:
         super().__init__()
-        self._parts, self._kube, self._cache, self._sightings, self._dial = parts, kube, cache, sightings, dial
+        self._parts = parts
+        self._kube = kube
+        self._cache = cache
+        self._sightings = sightings
+        self._dial = dial
         self._barred = Memo[set[str]]()
         self._suspicions: dict[str, _Suspicion] = {}
         self._listed: dict[str, tuple[float, list[Obj]]] = {}
 
     def run_once(self) -> None:
-        failures, found = self._sightings.unanswered.values(), {}
+        failures = self._sightings.unanswered.values()
+        found = {}
         suspected = {each.node for each in failures if not (each.is_refused or each.excuse)}
         if self._parts.protects_workloads:
             suspected |= self._parts.observations.list_unheard()
@@ -67,13 +72,18 @@ class PodNetworks(Chore):
         The machine itself must have answered since the suspicion began. Otherwise the whole node is lost.
         """
         self._suspicions = {node: self._follow_suspicion(node) for node in sorted(suspected)}
-        now, is_reachable = self._parts.clock(), self._parts.observations.is_machine_reachable
-        alive = [n for n, each in self._suspicions.items() if is_reachable(n, now - each.since) and now >= each.due_at]
+        now = self._parts.clock()
+        is_reachable = self._parts.observations.is_machine_reachable
+        alive = []
+        for node, suspicion in self._suspicions.items():
+            if is_reachable(node, now - suspicion.since) and now >= suspicion.due_at:
+                alive.append(node)
         found = {node: self._test_node(node, suspected) for node in alive[:_MOST_NODES]}
         return {node: works for node, works in found.items() if works is not None}
 
     def _follow_suspicion(self, node: str) -> _Suspicion:
-        now, boot_id = self._parts.clock(), self._parts.observations.reported_boot_id(node)
+        now = self._parts.clock()
+        boot_id = self._parts.observations.reported_boot_id(node)
         known = self._suspicions.get(node) or _Suspicion(now, now + _FIRST_S, boot_id)
         is_away = known.boot_id != boot_id or is_lost(self._parts, node)
         return _Suspicion(now, now + _BOOT_S, boot_id) if is_away else known
@@ -85,7 +95,7 @@ class PodNetworks(Chore):
         if node == parts.settings.node or parts.observations.is_heard_by_peers(node):
             return None
         thirds = sorted(set(parts.observations.members) - {parts.settings.node, *suspected})
-        if not any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])):
+        if not any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])):  # this daemon's own network may be dead
             return None
         if self._sightings.pod_networks.get(node) is False:
             return False

@@ -33,7 +33,9 @@ class ProbeWatch(Chore):
 
     def __init__(self, parts: Parts, kube: Kube, catalog: Catalog, sightings: Sightings) -> None:
         super().__init__()
-        self._parts, self._kube, self._catalog = parts, kube, catalog
+        self._parts = parts
+        self._kube = kube
+        self._catalog = catalog
         self._sightings = sightings
         self._namespaces = Memo[set[str]]()
         self._read_at: dict[str, float] = {}
@@ -54,14 +56,13 @@ class ProbeWatch(Chore):
             self._parts.wake()
 
     def _list_probed_namespaces(self) -> set[str]:
-        return {
-            workload.namespace
-            for workload in self._catalog.list_workloads()
-            for pod in workload.pods
-            if claims_of(pod)
-            for container in listed_in(pod["spec"], "containers")
-            if "livenessProbe" in container or "readinessProbe" in container
-        }
+        namespaces = set()
+        for workload in self._catalog.list_workloads():
+            for pod in filter(claims_of, workload.pods):
+                containers = listed_in(pod["spec"], "containers")
+                if any("livenessProbe" in each or "readinessProbe" in each for each in containers):
+                    namespaces.add(workload.namespace)
+        return namespaces
 
     def _read_events(self, namespace: str) -> None:
         self._read_at[namespace] = self._parts.clock()
@@ -74,7 +75,8 @@ class ProbeWatch(Chore):
         self.pause_s = max(self.pause_s, len(listed) * _PAUSE_PER_EVENT_S)
         self._found[namespace] = found = []
         for each in listed:
-            subject, event = each["involvedObject"], PodEvent.read(each)
+            subject = each["involvedObject"]
+            event = PodEvent.read(each)
             pod = self._catalog.cache.get(POD, subject.get("name", ""), namespace)
             is_recent = event.reason == "Unhealthy" and self._parts.now() - event.last_at < _RECENT_S
             is_known = pod is not None and uid_of(pod) == subject.get("uid")

@@ -142,6 +142,15 @@ class Step:
     fault: Fault | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class _DiskWait:
+    """action: what would shorten it."""
+
+    reason: str
+    is_trouble: bool = False
+    action: DiskAction | None = None
+
+
 def choose_step(facts: Facts) -> Step:
     if facts.holder is not None:
         return _follow_fence(facts.holder, facts) if facts.holder.is_fencing else _choose_fence(facts.holder)
@@ -190,8 +199,10 @@ def _await_fence(holder: Holder) -> Step:
 
 
 def _follow_fence(holder: Holder, facts: Facts) -> Step:
-    there = ((disk, each) for disk in facts.disks for each in disk.attachments if each.node == holder.node)
-    leaving = sorted(((disk, each) for disk, each in there if each.leaving), key=lambda pair: not pair[1].detach_error)
+    leaving = []
+    for disk in facts.disks:
+        leaving += [(disk, each) for each in disk.attachments if each.node == holder.node and each.leaving]
+    leaving.sort(key=lambda pair: not pair[1].detach_error)  # an error says more than a wait
     if leaving:
         return Step(Phase.FENCING, Owner.DISK, _explain_detach(*leaving[0]), bool(leaving[0][1].detach_error))
     return _await_fence(holder)
@@ -210,40 +221,47 @@ def _await_scheduling(facts: Facts) -> Step:
 
 def _move_disks(facts: Facts, node: str) -> Step | None:
     """Return None once every disk is attached to the node, and its kubelet can know it."""
-    is_overdue = facts.unchanged_s >= _CONTROLLER_PATIENCE_S
-    waits: list[tuple[bool, str]] = []
+    waits: list[_DiskWait] = []
     actions: list[tuple[DiskAction, Disk]] = []
     for disk in facts.disks:
-        here = next((each for each in disk.attachments if each.node == node and not each.leaving), None)
-        other = next((each for each in disk.attachments if each is not here), None)
         if any(each.is_to_retry() for each in disk.attachments):
             actions.append((DiskAction.RETRY, disk))
-        if here is not None and here.attached:
-            if not disk.is_listed:
-                waits.append((False, f"node {node} does not list claim {disk.claim} as attached yet"))
-                if facts.may_attach and (here.retried or facts.is_old_node_gone or is_overdue):
-                    actions.append((DiskAction.REPORT, disk))
-        elif here is not None:
-            text = f"the driver has not attached claim {disk.claim} to {node} yet"
-            waits.append((bool(here.attach_error), _join(text, here.attach_error)))
-        elif other is not None and other.leaving:
-            waits.append((bool(other.detach_error), _explain_detach(disk, other)))
-        elif other is not None:
-            waits.append((is_overdue, f"claim {disk.claim} is attached to {other.node}, and its pod is on {node}"))
-        else:
-            waits.append((False, f"Kubernetes has not asked to attach claim {disk.claim} to {node} yet"))
-            if disk.is_freed and facts.may_attach and (facts.is_old_node_gone or is_overdue):
-                actions.append((DiskAction.ATTACH, disk))
+        if wait := _await_disk(facts, disk, node):
+            waits.append(wait)
+            if wait.action is not None and facts.may_attach:
+                actions.append((wait.action, disk))
     if not waits or (facts.pod is not None and has_run(facts.pod)):
         return None
-    is_trouble, why = max(waits, key=lambda wait: wait[0])
-    return Step(
-        Phase.MOVING, Owner.DISK, _join(why, facts.trouble), is_trouble or bool(facts.trouble), None, (*actions,)
-    )
+    worst = max(waits, key=lambda wait: wait.is_trouble)
+    is_trouble = worst.is_trouble or bool(facts.trouble)
+    return Step(Phase.MOVING, Owner.DISK, _join(worst.reason, facts.trouble), is_trouble, disk_actions=tuple(actions))
+
+
+def _await_disk(facts: Facts, disk: Disk, node: str) -> _DiskWait | None:
+    """hamgr does the attach-detach controller's work only once that is overdue, or is known to pause."""
+    is_overdue = facts.unchanged_s >= _CONTROLLER_PATIENCE_S
+    is_controller_late = is_overdue or facts.is_old_node_gone
+    here = next((each for each in disk.attachments if each.node == node and not each.leaving), None)
+    if here is not None and here.attached:
+        if disk.is_listed:
+            return None
+        action = DiskAction.REPORT if here.retried or is_controller_late else None
+        return _DiskWait(f"node {node} does not list claim {disk.claim} as attached yet", action=action)
+    if here is not None:
+        text = f"the driver has not attached claim {disk.claim} to {node} yet"
+        return _DiskWait(_join(text, here.attach_error), bool(here.attach_error))
+    if not disk.attachments:
+        action = DiskAction.ATTACH if disk.is_freed and is_controller_late else None
+        return _DiskWait(f"Kubernetes has not asked to attach claim {disk.claim} to {node} yet", action=action)
+    other = disk.attachments[0]
+    if other.leaving:
+        return _DiskWait(_explain_detach(disk, other), bool(other.detach_error))
+    return _DiskWait(f"claim {disk.claim} is attached to {other.node}, and its pod is on {node}", is_overdue)
 
 
 def _await_start(facts: Facts, pod: Obj) -> Step:
-    judged, report = judge_pod(pod), facts.report
+    judged = judge_pod(pod)
+    report = facts.report
     awaited = "it has not accepted a connection" if facts.symptoms else f"its node {node_of(pod)} is not back"
     why = facts.starting or judged.why or facts.why_down or f"pod {name_of(pod)} is ready, but {awaited} yet"
     is_trouble = judged.state in (PodState.BLOCKED, PodState.CRASHING) or judged.restarts > 0

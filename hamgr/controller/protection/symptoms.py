@@ -231,7 +231,8 @@ def _keeps_failing(seen: Symptoms, errors: list[PodEvent], for_s: float, longest
     """An error counts until the kubelet's next attempt, which may succeed without an Event. Its pauses double."""
     if not errors:
         return False
-    first, last = min(each.first_at for each in errors), max(each.last_at for each in errors)
+    first = min(each.first_at for each in errors)
+    last = max(each.last_at for each in errors)
     is_latest = all(each.last_at <= last for each in seen.events)
     return is_latest and last - first >= for_s and seen.now - last <= min(last - first, longest_retry_s)
 
@@ -239,7 +240,8 @@ def _keeps_failing(seen: Symptoms, errors: list[PodEvent], for_s: float, longest
 def _list_complaints(seen: Symptoms, servers: list[Server]) -> list[str]:
     """Return what the servers and their probes have said about this outage. Only a kill comes long after its probe."""
     early_s = _EARLY_EVIDENCE_S if any(each.is_liveness_kill for each in seen.events) else SETTLE_S
-    since, names = seen.down_since - early_s, {each.name for each in servers}
+    since = seen.down_since - early_s
+    names = {each.name for each in servers}
     events = (each for each in seen.events if each.reason == "Unhealthy" and each.container in names)
     exits = (each for each in _list_exits(seen, servers) if each.get("reason") != "StartError")
     return [*(each.message for each in events if each.last_at > since), *(each.get("message", "") for each in exits)]

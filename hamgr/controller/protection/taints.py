@@ -6,7 +6,7 @@ unmount, so there the taint becomes a preference once it keeps another pod from 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
 
@@ -51,7 +51,10 @@ class TaintSweeper:
     """Used by the control thread alone."""
 
     def __init__(self, parts: Parts, catalog: Catalog, kube: Kube, submit: Submit) -> None:
-        self._parts, self._catalog, self._kube, self._submit = parts, catalog, kube, submit
+        self._parts = parts
+        self._catalog = catalog
+        self._kube = kube
+        self._submit = submit
         self._running: Future[None] | None = None
         self._due_at = self._soften_at = parts.clock()
         self._has_isolated = False
@@ -68,29 +71,47 @@ class TaintSweeper:
         new = self._list_new_nodes(records)
         if self._parts.clock() < self._due_at and (not new or self._has_isolated):
             return
-        self._due_at, self._has_isolated = self._parts.clock() + _EVERY_S, bool(new)
-        busy = {each.target.node for each in records if each.outcome is Outcome.PENDING}.union(new)
-        busy.update(self._list_avoided(records) if self.list_tainted() else ())
-        up = [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
+        self._due_at = self._parts.clock() + _EVERY_S
+        self._has_isolated = bool(new)
+        up = self._list_free_nodes(records, new)
         left = self._list_left(records) if up else {}
-        up = [node for node in up if not left.get(name_of(node))]
+        up = [node for node in up if not left.get(name_of(node))]  # an old server may still run on the others
         back = [node for node in up if name_of(node) not in left and not self.find_stale_mount(node)]
         if back or new:
             self._running = self._submit(partial(self._send, new, back))
-        elif (sick := [node for node in up if _was_sick(node, records)]) and self._parts.clock() >= self._soften_at:
+            return
+        sick = [node for node in up if _was_sick(node, records)]
+        if sick and self._parts.clock() >= self._soften_at:
             self._soften_at = self._parts.clock() + _SOFTEN_EVERY_S
             self._running = self._submit(partial(self._soften, sick))
 
+    def _list_free_nodes(self, records: Sequence[FenceRecord], new: Collection[str]) -> list[Obj]:
+        """Return the tainted nodes that are up, and that no fence needs to keep closed any more."""
+        if not self.list_tainted():
+            return []
+        busy = {each.target.node for each in records if each.outcome is Outcome.PENDING}
+        busy.update(new, self._list_avoided(records))
+        return [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
+
     def _list_avoided(self, records: Sequence[FenceRecord]) -> Iterator[str]:
         """Yield the sick nodes that must stay closed, because kube-scheduler has yet to see a replacement."""
-        now = self._parts.now()
-        for record in (each for each in records if not each.ended_at or abs(now - each.ended_at) < _SCHEDULED_S):
-            old, left = {pod.uid for pod in record.pods}, [record.target.node] * (record.reason.code == SICK_NODE)
-            for target in (each for each in record.target.protected if each.avoid or left):
-                users = self._list_users(target)
-                new = (pod for pod in users if uid_of(pod) not in old and node_of(pod) != record.target.node)
-                if not any(node_of(pod) or explain_unschedulable(pod) for pod in new):
-                    yield from (*target.avoid, *left)
+        for record in records:
+            if record.ended_at and abs(self._parts.now() - record.ended_at) >= _SCHEDULED_S:
+                continue
+            left = [record.target.node] if record.reason.code == SICK_NODE else []
+            for target in record.target.protected:
+                avoided = [*target.avoid, *left]
+                if avoided and not self._has_scheduler_decided(record, target):
+                    yield from avoided
+
+    def _has_scheduler_decided(self, record: FenceRecord, target: Protected) -> bool:
+        """Return whether a replacement has got another node, or has been found to fit none."""
+        old = {pod.uid for pod in record.pods}
+        for pod in self._list_users(target):
+            is_replacement = uid_of(pod) not in old and node_of(pod) != record.target.node
+            if is_replacement and (node_of(pod) or explain_unschedulable(pod)):
+                return True
+        return False
 
     def _list_left(self, records: Sequence[FenceRecord]) -> dict[str, bool]:
         """Return the nodes that still have the disk of a move, each with whether the old server may still run.
@@ -98,17 +119,22 @@ class TaintSweeper:
         A replacement there would get the old mount. That is better than none if no other node can take it.
         """
         found: dict[str, bool] = {}
-        for record in (each for each in records if each.reason.code == SICK_NODE):
-            node, cache = record.target.node, self._catalog.cache
-            attached = {uid_of(each) for disk in record.volumes for each in cache.indexed(VOLUME_ATTACHMENT, disk.pv)}
+        for record in records:
+            if record.reason.code != SICK_NODE or self._has_disk_left(record):
+                continue
+            node = record.target.node
             users = [pod for target in record.target.protected for pod in self._list_users(target)]
             here = [pod for pod in users if node_of(pod) == node and not has_ended(pod)]
-            has_left = attached.isdisjoint(each.attachment_uid for each in record.volumes)
-            if has_left or not all(map(is_terminating, here)):  # a pod that stays has ended the move
+            if not all(map(is_terminating, here)):  # a pod that stays has ended the move
                 continue
             if here or not any(map(explain_unschedulable, users)):
                 found[node] = found.get(node, False) or bool(here)
         return found
+
+    def _has_disk_left(self, record: FenceRecord) -> bool:
+        cache = self._catalog.cache
+        attached = {uid_of(each) for disk in record.volumes for each in cache.indexed(VOLUME_ATTACHMENT, disk.pv)}
+        return attached.isdisjoint(disk.attachment_uid for disk in record.volumes)
 
     def _list_users(self, target: Protected) -> list[Obj]:
         workload = self._catalog.find_workload(target.name)
@@ -120,29 +146,33 @@ class TaintSweeper:
             return
         try:
             waiting = self._kube.list(POD.collection(), field_selector="spec.nodeName=").items
-            for node in nodes if any("untolerated taint" in explain_unschedulable(pod) for pod in waiting) else ():
-                set_sick_taint(self._kube, node, STALE_MOUNT, in_place_of=FENCED)
+            if any("untolerated taint" in explain_unschedulable(pod) for pod in waiting):
+                for node in nodes:
+                    set_sick_taint(self._kube, node, STALE_MOUNT, in_place_of=FENCED)
         except KubeError as error:  # the status reports the taint for as long as it stays
             log.info("fence_taint_not_softened", error=error.message)
 
     def _list_new_nodes(self, records: Sequence[FenceRecord]) -> dict[str, list[FenceRecord]]:
         """Return the Nodes that have registered under a fenced name and are not tainted for it yet, with the fences."""
         found: dict[str, list[FenceRecord]] = {}
-        for record in (each for each in records if each.target.protected and each.volumes):
+        for record in records:
+            if not (record.target.protected and record.volumes and record.discovered):
+                continue
             node = self._catalog.cache.get(NODE, record.target.node)
-            if node is not None and record.discovered and uid_of(node) != record.node_uid:
+            if node is not None and uid_of(node) != record.node_uid and ANNOTATION_FENCE not in annotations_of(node):
                 found.setdefault(record.target.node, []).append(record)
-        done = {name: annotations_of(self._catalog.cache.get(NODE, name) or {"metadata": {}}) for name in found}
-        return {name: own for name, own in found.items() if ANNOTATION_FENCE not in done[name]}
+        return found
 
     def _is_up(self, node: Obj) -> bool:
-        name, parts = name_of(node), self._parts
+        name = name_of(node)
+        parts = self._parts
         is_down = read_node_life(parts, name) in NodeLife.EXPELLED
         return not (is_down and name in parts.cluster.nodes) and bool(ready(node))
 
     def find_stale_mount(self, node: Obj) -> str:
         """Return a claim that the node has lost but may still mount. A new pod there would reuse that mount."""
-        catalog, reported = self._catalog, set(in_use(node))
+        catalog = self._catalog
+        reported = set(in_use(node))
         held = {(each.namespace, claim) for each in catalog.list_placements(name_of(node)) for claim in each.claims}
         disks = {
             (each.namespace, claim) for each in catalog.list_workloads() for claim in each.list_disks(catalog.cache)
