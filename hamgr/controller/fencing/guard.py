@@ -16,6 +16,8 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.cache import Cache
 from hamgr.store.store import Store
 
+_TOGETHER_S = 1.0  # several heartbeats
+
 
 class FenceGuard:
     """Says whether a fence may begin now. Used by the control thread alone."""
@@ -46,6 +48,7 @@ class FenceGuard:
             past = filter(_counts_against_lost_node, past)
         fences = _list_past(past, now)
         lost = {name for name in nodes if self._cluster_state.membership(name) is MembershipState.LOST}
+        lost |= self._list_silent_beside(node)
         # A scale-down is neither a partition nor a storm of fences.
         deleted = self._observations.take_inventory({*nodes, *(fence.node for fence in fences)}).deleted
         removed = deleted & lost.union(self._cluster.leaving)
@@ -60,6 +63,16 @@ class FenceGuard:
             changed_s=now - changed_at,
         )
         return may_fence(view, self._read_limits())
+
+    def _list_silent_beside(self, node: str) -> set[str]:
+        """Return the members that fell silent together with the node, or before it.
+
+        Their verdicts come a heartbeat apart, or after a wait of their own. The first one alone would pass the guard.
+        """
+        measure_silence_s = self._observations.measure_silence_s
+        least_s = max(measure_silence_s(node) - _TOGETHER_S, _TOGETHER_S)
+        members = (name for name in self._cluster.nodes if self._cluster_state.membership(name) in UP)
+        return {name for name in members if measure_silence_s(name) >= least_s}
 
     def report_limit(self, past: Iterable[FenceRecord]) -> Iterator[Finding]:
         """Warn while `max-fences` would hold back the fence of a node that crashed now."""
