@@ -18,6 +18,7 @@ from hamgr.controller.protection.facts import explain_missing_pod
 from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.protection.steps import Facts, Owner, Phase, Step, choose_step
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
+from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.nodes import is_declared_off
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import has_run, node_of
@@ -63,7 +64,7 @@ class DisklessPods:
             self._add_stranded_pods(workload, dead, due)
         if parts.settings.replaces_dns:
             for pod in self._catalog.list_dns_pods():
-                if node_of(pod) in due and not is_terminating(pod):
+                if node_of(pod) in due and not is_terminating(pod) and not self._find_maintenance(node_of(pod)):
                     due[node_of(pod)].append(pod)
         self._replacement.note_due(due)
         own = (pod for each in workloads for pod in each.pods)
@@ -100,7 +101,13 @@ class DisklessPods:
         judge = make_current_judge(parts, self._catalog.cache)
         placement = Placement((workload,), node, frozenset())
         target = judge.describe(placement) or "; ".join(judge.find_refusals(placement))
-        return explain_refusal(parts, target, placement, None)  # the node's fence has passed the guards
+        return explain_refusal(parts, target, placement, self._find_maintenance(node))
+
+    def _find_maintenance(self, node: str) -> Reason | None:
+        """The node's fence has passed the guards, but a maintenance may have begun since."""
+        if self._parts.cluster.options().maintenance:
+            return reason("maintenance")
+        return reason("node-maintenance", node=node) if self._parts.cluster.in_maintenance(node) else None
 
     def _explain_guard(self, node: str) -> str:
         return str(self._leader.fences.refusal(node) or f"hamgr has not begun to take node {node} out of service")
