@@ -22,7 +22,18 @@ from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Heard
 from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NETWORK_POLICY, NODE, SERVICE, Obj, fingerprint, labels_of, name_of, namespace_of, uid_of
+from hamgr.kube.objects import (
+    NETWORK_POLICY,
+    NODE,
+    SERVICE,
+    Obj,
+    fingerprint,
+    is_terminating,
+    labels_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
 from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.kube.sick_taint import explain_bad_condition
@@ -171,11 +182,16 @@ class PodDials(Chore):
     def _connect(self, suspected_nodes: Collection[str]) -> None:
         now = self._parts.now()
         sightings = self._sightings
+        staying = {each.run for each in self._targets.values() if is_ready(each.pod) and not is_terminating(each.pod)}
 
         def is_suspected(target: _Target) -> bool:
             return node_of(target.pod) in suspected_nodes or uid_of(target.pod) in sightings.asked
 
         def is_due(uid: str, target: _Target) -> bool:
+            # A claim has one entry. If a second pod has answered last and is leaving, this one must answer anew.
+            reached = self._reached.get(name_server(target.pod))
+            if reached and reached.run not in staying and target.run in staying and target.failing_since is None:
+                return True
             if now >= target.due_at or target.dialed_at < sightings.inherited.get(uid, -inf):
                 return True
             has_failed_probe = any(each.last_at > target.dialed_at for each in sightings.probe_events.get(uid, ()))
