@@ -1,8 +1,9 @@
 """The campaign's cluster, on the model."""
 
+import io
 import time
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, closing, redirect_stderr
 
 from fixtures.protected_campaign.cluster import JOBS, CampaignCluster
 from hamgr_sandbox.apiserver.selectors import parse_labels
@@ -10,16 +11,23 @@ from hamgr_sandbox.chart import NAMESPACE
 
 from hamgr.api import published
 from hamgr.api.status import StatusDoc
+from hamgr.cli.connection import Target, open_light_store
+from hamgr.cli.leader_client import TIMEOUT_S, ask_through
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import DEPLOYMENT, SECRET, labels_of, name_of
 from hamgr.kube.pods import is_ready, node_of
+from hamgr.store.errors import StoreError
+from hamgr.store.requests import RequestRefused
 from simulation import kernel
 from simulation.model.api import ATTACHMENTS, NODES, PODS
 from simulation.model.kubectl import Kubectl
 from simulation.model.machine import POD_NETWORK
+from simulation.model.network import Laptop
 from simulation.model.world import World
+from simulation.store_log import StoreLog
 
 _LOOK_S = 0.3
+_MOST_ORDERS = 6
 
 
 def _make_deployment(replicas):
@@ -51,6 +59,7 @@ class SimulatedCluster(CampaignCluster):
         self.sandbox.network.are_kubelet_ports_closed = bool(stage.closed_ports)
         self.profile, self._nodes, self._next_names = "light", nodes, iter([f"n{nodes + 1}"])
         self._api, self._beside, self._begun = self.sandbox.api, ThreadPoolExecutor(), []
+        self.store_log = StoreLog(self._api)
         kubectl = Kubectl(self._api)
         self.kubectl, self.run_shell, self.statuses, self._waiters = kubectl.run, kubectl.run_shell, [], []
         self._api.listeners["/configmaps"].append(self._note_status)
@@ -71,6 +80,26 @@ class SimulatedCluster(CampaignCluster):
     def install(self, *_):
         """Upgrade hamgr to a new tag of the same image."""
         self.request("put", DEPLOYMENT.path("hamgr", NAMESPACE), _make_deployment(self._nodes))
+
+    def ask_leader(self, request):
+        """Give an order as `kubectl hamgr` does, again if no leader answers. Return False if the leader refuses it."""
+        answer = Future()
+
+        def ask():
+            with closing(open_light_store(Target(), NAMESPACE, "sandbox")) as store, redirect_stderr(io.StringIO()):
+                for _ in range(_MOST_ORDERS):
+                    try:
+                        ask_through(store, request)
+                    except RequestRefused:  # the node has been removed
+                        return False
+                    except StoreError:
+                        time.sleep(1)
+                    else:
+                        return True
+            raise AssertionError(f"no leader has answered {request}")
+
+        kernel.spawn(lambda: answer.set_result(ask()), kernel.Process(Laptop(self.sandbox)))
+        return answer.result(_MOST_ORDERS * 2 * TIMEOUT_S)
 
     def apply(self, jobs):
         for job in jobs:

@@ -3,23 +3,19 @@
 import time
 from contextlib import ExitStack
 
-from fixtures.failover_audits import Gap
 from fixtures.protected_campaign.play import STAYS_DOWN, Play
-from fixtures.protected_campaign.schedules import SIMULATED_TWISTS, Case, Order, Schedule
-from fixtures.protected_campaign.twists import Twists
+from fixtures.protected_campaign.schedules import SLOW_START_S, Case, Order, Schedule
 
 from hamgr.cli.incident import read_incidents
 from simulation import kernel
-from simulation.model.api import ATTACHMENTS, LEASES, NODES, PODS
-from simulation.model.machine import LATE_STATUS
+from simulation.action_audits import ActionAudits
 from simulation.report_audits import Reports
 from simulation.stop_audits import audit_blows, was_isolated
+from simulation.twists import SimulatedTwists
 from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
 _SETTLE_S, _REPORT_S = 20, 15
-_DELAY_S = 1.0, 12.0
-_WATCHED = (PODS, NODES, ATTACHMENTS, LEASES, "/secrets", "apps/deployments")
 _FAILOVER_S, _CLOUD_FAILOVER_S = 15, 40  # generous times of an ordinary failover
 
 
@@ -30,35 +26,6 @@ def reduce_to_stage(schedule):
     return Schedule(
         0, schedule.nodes, "none", cases, closed_ports="always" * (schedule.closed_ports == "always"), **kept
     )
-
-
-class SimulatedTwists(Twists):
-    """blind: the times in which Kubernetes kept news from hamgr."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.blind = []
-
-    def _play(self, event, chance):
-        if event not in SIMULATED_TWISTS:
-            super()._play(event, chance)
-            return
-        world, for_s = self._cluster.sandbox, chance.uniform(*_DELAY_S)
-        self.held_s += 2 * for_s
-        self.blind.append(Gap(time.time(), time.time() + for_s))
-        with ExitStack() as repairs:
-            if event == "delay watches":
-                world.network.late_until = dict.fromkeys(chance.sample(_WATCHED, 2), kernel.now + for_s)
-                self._note(f"twist: the watches of {' and '.join(world.network.late_until)} are late")
-            elif event == "lose answers":
-                world.network.loses_answers = True
-                repairs.callback(setattr, world.network, "loses_answers", False)
-            else:
-                for machine in world.machines.values():
-                    machine.set_fault(LATE_STATUS, is_on=True)
-                    repairs.callback(machine.set_fault, LATE_STATUS, is_on=False)
-            time.sleep(for_s)
-        self._note(f"twist: end of '{event}'")
 
 
 class SimulatedPlay(Play):
@@ -77,6 +44,7 @@ class SimulatedPlay(Play):
 
     def run_from_stage(self):
         cluster, schedule = self._cluster, self._schedule
+        self.witness.audits = ActionAudits(cluster, self.witness.blows, self._twists.maintenance, self._twists.blind)
         names = (each.id.rpartition("/")[2] for each in cluster.status().protected if f"/{_PREFIX}-" in each.id)
         self._others = [WatchedProtectedWorkload(cluster, name, Case("Recreate")) for name in names]
         for each in self._others:
@@ -91,6 +59,7 @@ class SimulatedPlay(Play):
         self._await_true_status()
         self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)
         self.found += audit_blows(self.witness.blows, schedule)
+        self.found += self.witness.audits.finish()
         incidents = read_incidents(cluster.read_published())
         for each in self._others:
             self.found += self._audit_reports(each, incidents)
@@ -99,6 +68,11 @@ class SimulatedPlay(Play):
         """The application and the bystanders must serve too, even while the node is still away."""
         super()._restore_workloads()
         self.found += (f"{STAYS_DOWN}: {each.id}" for each in self._await_service(self._others, time.time()))
+
+    def _measure_excused_s(self):
+        slow_s = max((case.start_s for case in self._schedule.cases if case.start_s >= SLOW_START_S), default=0)
+        starts = 1 + self._twists.moves + bool(self._fault.struck_twice)
+        return self._twists.forbidden_s + starts * slow_s
 
     def _is_wrecked(self, workload):
         return False

@@ -1,24 +1,33 @@
 """Audits hamgr's reports against the model's truth, in the manner of `fixtures.failover_audits`."""
 
+from itertools import pairwise
 from math import inf
 
 from fixtures.failover_audits import UNDERSTATED, Gap, list_times
 
+from hamgr.api.codes import NODE_UNHEARD
 from hamgr.api.incident import seconds
 
 UNRECORDED, OVERSTATED, STILL_OPEN = "outage-unrecorded", "outage-overstated", "outage-still-open"
+SHRUNK = "outage-shrunk"
 FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-clear"
 
 _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
-_LEASE_S = 10.5  # between two renewals of a kubelet's Lease
 _VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
+_PUBLISHED_S = 2.5  # from the end of an outage to the next status
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
 
 def _overlap_s(first, second):
     return max(0.0, min(first.ended, second.ended) - max(first.began, second.began))
+
+
+def _is_ok(status, workload):
+    """A node that the leader has not heard yet casts doubt only on its own workloads."""
+    is_unheard = any(each.code == NODE_UNHEARD and each.node in workload.nodes for each in status.notices)
+    return bool(workload.ready) and not status.found and not is_unheard
 
 
 class Reports:
@@ -60,6 +69,7 @@ class Reports:
         for downtime in self._downtimes:
             if not any(downtime.began - _NOTICE_S < since < downtime.ended for since in endless):
                 yield from self._audit_downtime(downtime, spans)
+                yield from self._audit_said_down(downtime, [span for span, _ in spans])
         for span, is_upper_bound in spans:
             served_s = self._measure_served_s(span) - self._measure_blind_s(span)
             if not is_upper_bound and served_s > _NOTICE_S:
@@ -83,6 +93,29 @@ class Reports:
         if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
 
+    def _audit_said_down(self, downtime, spans):
+        """Even an "or more" must cover the time in which the workload was down and the status said so."""
+        said_s = 0.0
+        missing_s = 0.0
+        for said in self._list_said_down():
+            both = Gap(max(said.began, downtime.began), min(said.ended, downtime.ended))
+            if both.took_s > 0:
+                said_s += both.took_s
+                missing_s += both.took_s - sum(_overlap_s(both, span) for span in spans)
+        if missing_s > _PUBLISHED_S:
+            fact = f"the status said for {said_s:.1f} s that {self._name} was down, within {self._format(downtime)}"
+            yield f"{SHRUNK}: {fact}, and the incident leaves out {missing_s:.1f} s of that"
+
+    def _list_said_down(self):
+        """A status holds until the same leader publishes the next one."""
+        for (at, status), (next_at, following) in pairwise(self._statuses):
+            if status.token == following.token and any(map(self._says_down, status.found)):
+                yield Gap(at, next_at)
+
+    def _says_down(self, finding):
+        is_outage = finding.code in ("workload-down", "workload-not-ready") and finding.resource == self._name
+        return is_outage and "may be down" not in finding.text
+
     def _has_warned_instead(self, downtime):
         """hamgr does not connect to a pod without a disk, so it can only say that a Ready one may be down."""
         found = (each for at, status in self._statuses if downtime.began < at < downtime.ended for each in status.found)
@@ -98,24 +131,15 @@ class Reports:
     def _measure_known_down_s(self, at):
         """Return for how long hamgr could have known by then that the workload is down."""
         for each in (each for each in self._downtimes if each.began <= at <= each.ended):
-            since, case = each.began, self._workload.case
-            if not case.has_probe:  # a server that is starting counts as Ready
-                since = max(since, *(run.began + case.start_s for run in self._workload.read_runs() if run.began < at))
-            return at - since - self._measure_blind_s(Gap(since, at)) - self._unseen_s
+            return at - each.began - self._measure_blind_s(Gap(each.began, at)) - self._unseen_s
         return 0.0
-
-    def _awaits_first_renewal(self, at, status, said):
-        """Of a node without a hamgrd, a new leader may have no sign but the Lease, which is not late at first."""
-        leads_since = next(when for when, each in self._statuses if each.token == status.token)
-        has_hamgrd = any(each.hamgrd for each in status.nodes if each.name in said.nodes)
-        return not has_hamgrd and at - leads_since < _LEASE_S + _NOTICE_S
 
     def audit_statuses(self):
         for at, status in self._statuses:
             if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
                 continue
-            is_ok, down_s = said.ready and not status.found, self._measure_known_down_s(at)
-            if is_ok and down_s > _NOTICE_S and not self._awaits_first_renewal(at, status, said):
+            down_s = self._measure_known_down_s(at)
+            if _is_ok(status, said) and down_s > _NOTICE_S:
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return
             before = Gap(at + _EDGE_S - _RETURN_S, at + _EDGE_S)  # an outage that has just begun is no false report

@@ -33,7 +33,10 @@ _SHRINK_SEEDS = 3
 
 
 class Result(NamedTuple):
-    """digest: of every write to the API server and its time. requests: from `Play.describe_requests`."""
+    """digest: of every write to the API server and its time. requests: from `Play.describe_requests`.
+
+    actions_digest: from `Witness.digest_actions`.
+    """
 
     schedule: object
     found: list
@@ -41,6 +44,7 @@ class Result(NamedTuple):
     virtual_s: float = 0.0
     timeline: str = ""
     requests: tuple = ()
+    actions_digest: int = 0
 
     def list_rules(self):
         return sorted({line.partition(":")[0] for line in self.found})
@@ -141,9 +145,8 @@ def _play(cluster, node, schedule, wants_timeline):
         kernel.crashes.append(traceback.format_exc())
     found = [*play.found, *(f"{EXCEPTION}: {each}" for each in kernel.crashes[:1])]
     timeline = _format_timeline(cluster, play, began) if wants_timeline else ""
-    return [
-        Result(schedule, found, cluster.sandbox.api.digest, time.time() - began, timeline, play.describe_requests())
-    ]
+    result = Result(schedule, found, cluster.sandbox.api.digest, time.time() - began, timeline)
+    return [result._replace(requests=play.describe_requests(), actions_digest=play.witness.digest_actions())]
 
 
 def _format_timeline(cluster, play, began):

@@ -73,7 +73,7 @@ def _parse_fields(fields, kind, actions):
 
 def _parse_twist(text):
     event, delay, phase = _match(r"(.+) ([\d.]+) s after the (\w+)", text, "kill the leader 0.5 s after the detach")
-    _require_choice("a twist", event, (*schedules.TWISTS, *schedules.SIMULATED_TWISTS))
+    _require_choice("a twist", event, (*schedules.TWISTS, *schedules.SIMULATED_TWISTS, *schedules.GUARD_TWISTS))
     _require_choice("the phase", phase, schedules.PHASES)
     return Twist(event, phase, float(delay))
 

@@ -3,14 +3,23 @@
 import json
 
 import pytest
-from fixtures.protected_campaign.schedules import FIRST_SMALL_SEED, PHASES, SEEDS_PER_STAGE, draw_schedule
+from fixtures.protected_campaign.schedules import (
+    FIRST_GUARD_SEED,
+    FIRST_SMALL_SEED,
+    GUARD_TWISTS,
+    PHASES,
+    SEEDS_PER_STAGE,
+    SLOW_START_S,
+    draw_schedule,
+)
 
 from simulation.launch import SCENARIOS, simulate
 from simulation.scenario_files import format_scenario, parse_scenario
 
 pytestmark = pytest.mark.timeout(1500)
 
-FIXED_SEEDS = [FIRST_SMALL_SEED + stage * SEEDS_PER_STAGE + number for stage in range(20) for number in range(5)]
+FIXED_SEEDS = [FIRST_SMALL_SEED + stage * SEEDS_PER_STAGE + number for stage in range(12) for number in range(5)]
+FIXED_SEEDS += [FIRST_GUARD_SEED + stage * SEEDS_PER_STAGE + number for stage in (1, 3) for number in range(5)]
 
 
 def list_failures(results):
@@ -24,14 +33,20 @@ def test_a_seed_replays_exactly_alone_and_after_other_seeds():
     assert first["digest"] != alone["digest"]
 
 
-def test_a_hundred_fixed_seeds_are_clean():
+def test_the_fixed_seeds_are_clean():
     results = simulate(*FIXED_SEEDS)
-    assert (len(results), list_failures(results)) == (100, [])
+    assert (len(results), list_failures(results)) == (70, [])
 
 
 def test_the_fixed_seeds_change_the_leader_in_every_phase():
     twists = (twist for seed in FIXED_SEEDS for twist in draw_schedule(seed).twists)
     assert {each.phase for each in twists if each.event.endswith("the leader")} == set(PHASES)
+
+
+def test_a_thousand_later_seeds_reach_every_guard_twist_and_a_slow_start():
+    schedules = list(map(draw_schedule, range(FIRST_GUARD_SEED, FIRST_GUARD_SEED + 1000)))
+    assert {twist.event for each in schedules for twist in each.twists} >= set(GUARD_TWISTS)
+    assert SLOW_START_S in {each.cases[0].start_s for each in schedules}
 
 
 def test_the_scenarios_that_once_failed_are_clean():

@@ -1,6 +1,10 @@
 """Records the truth of a simulated schedule: when each workload served, and what hamgr did and said."""
 
+import json
+import re
 import time
+import zlib
+from collections import defaultdict
 from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
@@ -9,12 +13,24 @@ from fixtures.failover_audits import DELETE, DETACH, Act, Run
 from fixtures.protected_campaign.workloads import ProtectedWorkload, Workload
 
 from hamgr.kube.objects import is_terminating, labels_of, name_of, uid_of
-from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.pods import grace_of, is_ready, node_of
 from simulation import kernel
-from simulation.model.api import ATTACHMENTS, PODS
+from simulation.model.api import ATTACHMENTS, NODES, PODS
+from simulation.model.network import find_caller
 
 _PACE_S = 0.1
 _NEWS_S = 0.45  # until hamgr can know that a server works again: one heartbeat, and the requests that are on their way
+_KINDS = {"pods": PODS, "nodes": NODES, "volumeattachments": ATTACHMENTS}
+_PATH = re.compile(rf"(?:/namespaces/([^/]+))?/({'|'.join(_KINDS)})(?:/([^/]+))?(/\w+)?$")
+_ACCIDENTS = re.compile(  # what depends on the random numbers and the times of other writes
+    r"""
+    (?<="resourceVersion":\ )"\d+" | (?<=/resourceVersion",\ "value":\ )"\d+"
+    | [0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}  # a UID
+    | csi-[0-9a-f]{64} | \d{13}-[0-9a-f]{6}  # an attachment, a fence
+    | \d{4}-\d\d-\d\dT[\d:.]+Z | \b18\d{8}(\.\d+)?  # times
+    """,
+    re.VERBOSE,
+)
 
 
 class Write(NamedTuple):
@@ -43,8 +59,12 @@ class Blow(NamedTuple):
     machine: object
     victims: dict
     pod: dict | None = None
-    is_forced: bool = True
+    grace_s: int = 0
     handle: str = ""
+
+    @property
+    def is_forced(self):
+        return self.grace_s == 0
 
 
 class WatchedWorkload(Workload):
@@ -99,11 +119,16 @@ class WatchedProtectedWorkload(ProtectedWorkload, WatchedWorkload):
 
 
 class Witness:
-    """Takes the place of the real campaign's `Evidence`. alerts: with their times. lines: of the timeline."""
+    """Takes the place of the real campaign's `Evidence`. alerts: with their times. lines: of the timeline.
+
+    audits: judges each write to a pod, a Node or an attachment as it happens, once the stage is set.
+    """
 
     def __init__(self, cluster):
         self._world, self._api = cluster.sandbox, cluster.sandbox.api
         self.blows, self.alerts, self.lines, self._writes = [], [], [], []
+        self.audits = None
+        self._contents = defaultdict(list)  # of the writes that have succeeded, by object
         self._world.network.on_write = self._prepare_write
         self._world.network.on_alert = lambda event: self.alerts.append((time.time(), event))
 
@@ -113,25 +138,57 @@ class Witness:
     def _prepare_write(self, method, path, query, body):
         resource, name = path.split("/")[-2:]
         blow = self._describe_blow(resource, name, query | (body or {})) if method == "DELETE" else None
+        kind, find_subject, part = self._locate(path, body)
+        old = find_subject()
+        if kind and self.audits:
+            self.audits.audit_sender(find_caller(), method, path)
 
         def note_answer(answer):
-            if answer.status < 300:
-                self._writes.append((method.lower(), path))
-                self.blows += filter(None, [blow])
+            if answer.status >= 300:
+                return
+            self._writes.append((method.lower(), path))
+            self.blows += filter(None, [blow])
+            if kind and self.audits:
+                self.audits.audit_change(kind, old, find_subject())
+                content = _ACCIDENTS.sub("*", json.dumps([method, part, query, body], sort_keys=True))
+                self._contents[self._name_subject(kind, old or answer.value)].append(content)
 
         return note_answer
 
+    def _locate(self, path, body):
+        """Return the kind of a pod, a Node or an attachment, a function that reads it, and the subresource."""
+        if not (found := _PATH.search(path)):
+            return None, lambda: None, None
+        namespace, resource, name, part = found.groups()
+        name = name or body["metadata"].get("name", "")
+        return _KINDS[resource], lambda: self._api.find(_KINDS[resource], name, namespace or ""), part
+
     def _describe_blow(self, resource, name, options):
         if resource == "pods" and (pod := self._api.find(PODS, name, "default")) and "app" in labels_of(pod):
-            machine, is_forced = self._world.machines[node_of(pod)], str(options.get("gracePeriodSeconds")) == "0"
+            machine, grace_s = self._world.machines[node_of(pod)], int(options.get("gracePeriodSeconds", grace_of(pod)))
             victims = (each for each in machine.containers if each.pod_uid == uid_of(pod))
-            return Blow(time.time(), machine, {each: each.worked_at for each in victims}, pod, is_forced)
+            return Blow(time.time(), machine, {each: each.worked_at for each in victims}, pod, grace_s)
         if (attachment := self._api.find(ATTACHMENTS, name)) and not is_terminating(attachment):
             spec = attachment["spec"]
             machine, handle = self._world.machines[spec["nodeName"]], spec["source"]["persistentVolumeName"]
             victims = (each for each in machine.containers if each.app and machine.mounts.get(handle) in each.mounts)
             return Blow(time.time(), machine, {each: each.worked_at for each in victims}, handle=handle)
         return None
+
+    def digest_actions(self):
+        """Return a checksum of what hamgr has written to each pod, Node and attachment, in order.
+
+        It has no times, generated names or versions, because every write of a report shifts those.
+        """
+        return zlib.crc32(json.dumps(sorted(self._contents.items())).encode())
+
+    def _name_subject(self, kind, item):
+        if kind == ATTACHMENTS:
+            claim = self._world.storage.find_claim(item["spec"]["source"]["persistentVolumeName"])
+            return f"attachment of {claim} to {item['spec']['nodeName']}"
+        if kind == PODS:
+            return f"pod of {labels_of(item).get('app', 'hamgr')} on {node_of(item)}"
+        return f"node {name_of(item)}"
 
     def list_requests(self):
         return self._writes

@@ -14,6 +14,7 @@ from pydantic_core import to_json
 from simulation import kernel
 
 PODS, NODES, CLAIMS, EVENTS = "/pods", "/nodes", "/persistentvolumeclaims", "/events"
+VOLUMES = "/persistentvolumes"
 LEASES, ATTACHMENTS = "coordination.k8s.io/leases", "storage.k8s.io/volumeattachments"
 
 

@@ -6,6 +6,7 @@ from collections import deque
 from math import inf
 from pathlib import Path
 
+from fixtures.protected_campaign.schedules import SLOW_START_S
 from hamgr_sandbox.controllers.events import timestamp
 
 from hamgr.daemon.notify import Notifier
@@ -31,11 +32,15 @@ def start_container(machine, pod, address, mounts):
 class Container:
     """Runs `true` or a backup. began, ended: from when to when it could touch its disks."""
 
+    paused_at = inf
+    resumed_at = -inf
+
     def __init__(self, machine, pod, address, mounts):
         self.machine, self.address, self.mounts, self.process = machine, address, mounts, machine.create_process(self)
         self.pod_name, self.pod_uid, self.app = name_of(pod), uid_of(pod), labels_of(pod).get("app")
         self._spec, self._sigterm = pod["spec"]["containers"][0], threading.Event()
         self.is_running, self.is_listening, self.exit_code, self.finished_at = True, False, None, ""
+        self.grace_s = 0  # from `sigterm_at` until its kubelet kills it
         self.began, self.sigterm_at = time.time(), inf
         self.ended = self.began if any(each.is_stale for each in mounts) else inf
 
@@ -53,7 +58,20 @@ class Container:
         self.sigterm_at = min(self.sigterm_at, time.time())
         self._sigterm.set()
 
+    def pause(self):
+        self.machine.paused.append(self.process)
+        self.paused_at = time.time()
+        self.machine.update_processes()
+
+    def resume(self):
+        if self.process in self.machine.paused:
+            self.machine.paused.remove(self.process)
+            self.resumed_at = time.time()
+            self.machine.update_processes()
+
     def kill(self):
+        if self.process in self.machine.paused and self.is_running:
+            self.end(137)
         kernel.spawn(lambda: self._exit(137), self.process)
 
     def _exit(self, code):
@@ -79,14 +97,18 @@ class Server(Container):
     worked_at = -inf
 
     def run(self):
-        self.machine.world.servers.append(self)
+        servers = self.machine.world.servers
         env = {each["name"]: each.get("value") for each in self._spec.get("env", ())}
+        start_s = float(env.get("START_S", 0))
+        if start_s >= SLOW_START_S and all(each.app != self.app for each in servers):
+            start_s = 0.0  # it has nothing to recover yet
+        servers.append(self)
         time.sleep(_LISTEN_S)
         self.machine.wait_for(lambda: not self.is_hung())
         if not self.can_write():
             self.end(1)
             return
-        self.is_listening = not self._sigterm.wait(float(env.get("START_S", 0)))
+        self.is_listening = not self._sigterm.wait(start_s)
         self._sigterm.wait()
         self.is_listening = self.is_listening and self.is_hung()
         time.sleep(float(env.get("STOP_S", 0)))

@@ -2,6 +2,7 @@
 
 import time
 from contextlib import suppress
+from functools import partial
 
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.controllers.events import micro_timestamp, timestamp
@@ -17,6 +18,7 @@ from simulation.model.pod_worker import PodWorker, name_volume
 _BOOT_S, _LEASE_S = 2.0, 10.0
 _RECONNECT_S = 2.0  # at most, after the network has returned
 _RUNTIME_DOWN_S = 127  # until the kubelet reports a hung runtime, as measured on Kubernetes 1.34
+_EVENT_RETRIES_S = 120
 _ROOM = {"cpu": "4", "memory": "16Gi", "pods": "110"}
 
 
@@ -144,9 +146,18 @@ class Kubelet:
                 else:
                     self._api.request("delete", POD.path(name_of(pod), namespace_of(pod)), {"gracePeriodSeconds": 0})
 
+    def _record_late(self, *event):
+        if self.machine.wait_for(self.machine.reaches_api, _EVENT_RETRIES_S):
+            self.record_event(*event)
+
     def record_event(self, pod, reason, message, kind="Warning"):
-        """Repeats are merged. An Event that cannot be sent is dropped."""
+        """Repeats are merged. An Event that cannot be sent is dropped, except for a kill.
+
+        A real kubelet tries each Event again for two minutes, and a kill is the one that never repeats.
+        """
         if not self.machine.reaches_api():
+            if "liveness" in message and reason == "Killing":
+                kernel.spawn(partial(self._record_late, pod, reason, message, kind))
             return
         if known := self._events.get(key := (uid_of(pod), reason, message)):
             repeated = known | {"lastTimestamp": timestamp(), "count": known["count"] + 1}

@@ -7,6 +7,7 @@ from simulation import kernel
 from simulation.model.kubelet import Kubelet
 
 OFF, FROZEN, CUT = "off", "frozen", "cut"
+SEVERED = "severed"  # cut off by a twist, which the repair of a fault must not end
 POD_NETWORK, RUNTIME, CSI, LATE_STATUS = "pod network", "runtime", "csi", "late statuses"
 
 
@@ -14,6 +15,7 @@ class Machine:
     """silences: when the machine was off, frozen or cut off, as [from, to]; the last may have no end yet.
 
     daemons: each hamgrd that has run there. freed_at: when each address of a pod was given up.
+    paused: the processes that are frozen although the machine may run.
     """
 
     def __init__(self, world, name):
@@ -21,6 +23,7 @@ class Machine:
         self.address = f"10.0.0.{self.number}"
         self.faults, self.is_silent, self.silences = {OFF}, True, [[time.time(), None]]
         self.mounts, self.containers, self.kubelet, self.daemons, self.freed_at = {}, [], None, [], {}
+        self.paused = []
         self._boots, self._pod_numbers, self._waiters, self._processes = count(1), count(1), [], []
 
     def announce(self):
@@ -32,14 +35,20 @@ class Machine:
 
     def set_fault(self, fault, *, is_on):
         self.faults = self.faults | {fault} if is_on else self.faults - {fault}
-        was_silent, self.is_silent = self.is_silent, not self.faults.isdisjoint((OFF, FROZEN, CUT))
+        was_silent, self.is_silent = self.is_silent, not self.faults.isdisjoint((OFF, FROZEN, CUT, SEVERED))
         if self.is_silent and not was_silent:
             self.silences.append([time.time(), None])
         elif was_silent and not self.is_silent:
             self.silences[-1][1] = time.time()
-        for process in self._processes:
-            process.freeze() if FROZEN in self.faults else process.thaw()
+        self.update_processes()
         self.announce()
+
+    def update_processes(self):
+        for process in self._processes:
+            if FROZEN in self.faults or process in self.paused:
+                process.freeze()
+            else:
+                process.thaw()
 
     def has_pod_network(self):
         return not self.is_silent and POD_NETWORK not in self.faults

@@ -40,6 +40,28 @@ def _await_api(machine, timeout_s):
         raise TimeoutError("timed out")
 
 
+class Laptop:
+    """Stands for both the container and the machine of an operator's command. No fault of a node reaches it."""
+
+    resumed_at = -inf
+
+    def __init__(self, world):
+        self.machine = self
+        self._world = world
+
+    def has_pod_network(self):
+        return True
+
+    def reaches_api(self):
+        return "apiserver" not in self._world.plane.frozen
+
+    def wait_for(self, condition, timeout_s):
+        deadline = kernel.now + timeout_s
+        while not condition() and kernel.now < deadline:
+            kernel.wait(0.1)
+        return condition()
+
+
 class Network:
     """loses_answers: some writes are carried out, but not answered. late_until: by kind, when its watches catch up.
 
@@ -68,7 +90,9 @@ class Network:
         machine, query = find_caller().machine, dict(parse_qsl(query)) if query else {}
         sent_at = kernel.now
         kernel.wait(0.002 + 0.008 * kernel.chance.random())
-        if kernel.now - sent_at > timeout_s:  # the machine was frozen, and the packet is lost
+        # A process may as well freeze between an answer and its use. Then it wakes with an outdated view.
+        is_read_late = method == "GET" and find_caller().resumed_at > kernel.EPOCH + sent_at
+        if kernel.now - sent_at > timeout_s and not is_read_late:  # the machine was frozen, and the packet is lost
             raise TimeoutError("timed out")
         _await_api(machine, timeout_s)
         if query.get("watch"):
@@ -101,8 +125,12 @@ class Network:
         began = kernel.now
         if not (machine := self._connect(address, timeout_s)):
             return Heard.SILENCE
-        if not (exchange := getattr(_find_container(machine, address), "exchange", None)):
+        peer = _find_container(machine, address)
+        if not (exchange := getattr(peer, "exchange", None)):
             return self._refuse(machine, address, timeout_s)
+        if peer.process in machine.paused:
+            time.sleep(timeout_s)
+            return Heard.SILENCE
         hearing.note(unseal(seal(exchange._hearing.next_beat(), key), key), kernel.now, began)
         return Heard.ANSWER
 

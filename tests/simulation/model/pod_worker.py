@@ -173,6 +173,7 @@ class PodWorker:
             self._record("Killing", f"Container {name} failed liveness probe, will be restarted", "Normal")
             grace_s = self._spec["livenessProbe"]["terminationGracePeriodSeconds"]
         machine.wait_for(machine.has_runtime)
+        container.grace_s = grace_s
         container.terminate()
         if not machine.wait_for(lambda: not container.is_running, max(grace_s, _LEAST_GRACE_S)):
             machine.wait_for(machine.has_runtime)

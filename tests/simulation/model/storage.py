@@ -7,7 +7,7 @@ from hamgr_sandbox.cloud import Fault, Latencies
 from hamgr_sandbox.disks import DiskInUse
 from hamgr_sandbox.errors import SandboxError
 
-from simulation.model.api import CLAIMS
+from simulation.model.api import CLAIMS, VOLUMES
 
 
 @dataclass(eq=False)
@@ -26,6 +26,7 @@ class Mount:
 class Storage:
     def __init__(self, world, latency_s):
         self._world, self._holders = world, {}
+        self._moves = []  # when which disk went to which node, or to None
         self.latencies, self.faults = Latencies(latency_s, latency_s), {}
 
     def create(self, handle, size_bytes):
@@ -38,11 +39,22 @@ class Storage:
         if self.holder(handle) not in (None, node):
             raise DiskInUse(handle, self.holder(handle))
         self._holders[handle] = node
+        self._moves.append((time.time(), handle, node))
 
     def detach(self, handle, node):
         if self.holder(handle) == node:
             self._holders[handle] = None
+            self._moves.append((time.time(), handle, None))
             self._world.machines[node].lose_disk(handle)
+
+    def was_held(self, handle, node, began, ended):
+        """Return whether the disk was attached to the node for all of that time."""
+        moves = [(at, holder) for at, moved, holder in self._moves if moved == handle and at <= ended]
+        before = [holder for at, holder in moves if at <= began]
+        return before[-1:] == [node] and all(holder == node for at, holder in moves if at > began)
+
+    def find_claim(self, handle):
+        return self._world.api.find(VOLUMES, handle)["spec"]["claimRef"]["name"]
 
     def handle(self, claim):
         return self._world.api.find(CLAIMS, claim, "default")["spec"]["volumeName"]

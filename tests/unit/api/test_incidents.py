@@ -326,6 +326,11 @@ def test_a_set_is_down_from_the_loss_of_its_master_until_a_promotion_whatever_it
     assert (one.over, one.outages[0].took_s, one.data_certain) == (True, 592.0, True)
 
 
+def test_an_operators_word_that_the_node_was_off_is_no_proof():
+    (one,) = incidents(a_crash().events, [fence(11.02, level="manual")])
+    assert (one.data_certain, one.data.startswith("If n1 was off")) == (False, True)
+
+
 def test_an_operators_word_that_the_node_was_off_hides_no_loss():
     log = a_master_is_lost(Log())
     promoted(log, 14, "db:1", "n2", "anna accepts to lose at least 3 transactions")

@@ -127,6 +127,15 @@ def test_fencing_wait_sets_the_time():
     assert world.deleted == [("shop-1", 30)]
 
 
+def test_no_pod_leaves_a_dead_node_while_fencing_is_disabled(world):
+    world.text = world.text.replace("options:\n", "options:\n  fencing-enabled: false\n")
+    world.lead()
+    world.crash("n2")
+    world.leader.list_fenced_nodes = lambda: {"n2"}  # its fence began before the option was set
+    world.pass_time(20)
+    assert (world.deleted, "fencing is disabled" in world.read_reason()) == ([], True)
+
+
 def test_its_pod_stays_if_the_kubelet_answers_just_before_the_deletion(world):
     world.crash("n2")
     world.is_back = True

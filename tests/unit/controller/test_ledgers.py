@@ -7,6 +7,7 @@ from hamgr.api._bounds import Bounds
 from hamgr.api.incident import text_of
 from hamgr.controller.protection import _spans
 from hamgr.controller.protection._spans import Seen, Span
+from hamgr.controller.protection._writers import Writer, judge_data
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.sightings import Unanswered
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD
@@ -111,6 +112,13 @@ def test_an_overlap_stays_recorded_after_the_event_log_has_dropped_it(world):
     restart_server(world)
     (incident,) = world.list_incidents()
     assert (incident.data_certain, "have run on one disk" in incident.data) == (False, True)
+
+
+@pytest.mark.parametrize(("started_at", "verdict"), [(19, "overlapped"), (20, "unproved"), (21, "stopped")])
+def test_the_order_of_an_end_and_the_next_start_decides_the_verdict(started_at, verdict):
+    old = Writer("n1", "db/data", created_at=1, started_at=2, ended_at=20, uid="old")
+    new = Writer("n1", "db/data", created_at=15, started_at=started_at, ended_at=None, uid="new")
+    assert judge_data([old, new], "old", {"new"}, ()) == verdict
 
 
 def test_no_incident_vouches_for_a_database_outside_its_claim(world, monkeypatch):

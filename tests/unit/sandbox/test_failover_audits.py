@@ -1,11 +1,13 @@
 """The audits of `make campaign-protected`, each with a history that breaks its rule and others that do not."""
 
+from types import SimpleNamespace
+
 import pytest
 from fixtures import failover_audits as audits
 from fixtures.failover_audits import DELETE, DETACH, Act, Action, Gap, Run
 from hamgr_sandbox.kvapp import Acknowledged
 
-from hamgr.api.incident import text_of
+from hamgr.api.incident import Outage, text_of
 
 OLD = Run(0, 100, "old", "n1")
 FENCE = [Act(102, DELETE, "old"), Act(103, DETACH, "data", "n1")]
@@ -121,3 +123,26 @@ def test_the_incident_must_cover_the_clients_gap(spans, acts, actions, has_probe
     outages = [{"resource": "db", "since": text_of(since), "until": text_of(until)} for since, until in spans]
     found = audits.audit_incident("db", Gap(100, 110), outages, acts, actions, has_probe=has_probe)
     assert list_rules(found) == [audits.UNDERSTATED] * is_understated
+
+
+def make_incident(since, until, *, is_certain):
+    outage = Outage("db", text_of(since), "", text_of(until))
+    return SimpleNamespace(outages=[outage], data_certain=is_certain, data="")
+
+
+@pytest.mark.parametrize(
+    ("incidents", "warned_at", "rules"),
+    [
+        ([], [], [audits.OVERLAP_UNREPORTED]),
+        ([], [107], []),
+        ([], [50], [audits.OVERLAP_UNREPORTED]),
+        ([make_incident(100, 107, is_certain=False)], [], []),
+        (
+            [make_incident(100, 107, is_certain=False), make_incident(110, 112, is_certain=True)],
+            [107],
+            [audits.FALSE_INTACT],
+        ),
+    ],
+)
+def test_an_overlap_needs_a_warning_and_no_incident_in_it_may_vouch_for_the_data(incidents, warned_at, rules):
+    assert list_rules(audits.audit_data_verdict("db", TWO_NEW, incidents, warned_at)) == rules
