@@ -116,7 +116,9 @@ class Workload:
     def read_disks(self, pod: Obj, get_config_map: GetConfigMap | None = None) -> PodDisks:
         """pod: one of its pods, or its template."""
         claimed = [name_of(each) for each in listed_in(self.obj["spec"], "volumeClaimTemplates")]
-        return PodDisks(pod, claimed, annotations_of(self.obj).get(ANNOTATION_DIRECTORY, "").strip(), get_config_map)
+        declared = annotations_of(self.obj).get(ANNOTATION_DIRECTORY, "").strip()
+        # A value that is no absolute path, such as the advice's placeholder, must not end the failovers.
+        return PodDisks(pod, claimed, declared if declared.startswith("/") else "", get_config_map)
 
     def check_data_directory(self, get_config_map: GetConfigMap | None = None) -> Finding | None:
         """Report a server whose data is not on a claim, or may not be. Without a pod, the template is judged."""

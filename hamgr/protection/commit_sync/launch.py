@@ -26,6 +26,11 @@ _SERVER = re.compile(r"(mysqld|mariadbd)([-_]safe)?|postgres|postmaster|pg_ctl|r
 _ENTRY_POINT = re.compile(r"(docker-)?entrypoint\.sh|run\.sh")
 _SHELL = re.compile(r"(ba|da|a)?sh|su|runuser")
 _NO_WRAPPERS = frozenset({"echo", "printf", "chown", "chmod", "mkdir", "install", "rm", "pgrep", "pkill", "pidof"})
+_KEYWORDS = frozenset({"if", "then", "else", "do", "while", "until", "{", "!", "time"})
+_WRAPPER = re.compile(
+    r"exec|env|gosu|su-exec|sudo|runuser|setpriv|chroot|(io)?nice|nohup|setsid|numactl|taskset|timeout|tini|dumb-init"
+    r"|.*entrypoint.*|.*\.sh"
+)
 _CLIENT = re.compile(r"psql|pg_(?!ctl)\w+|pgbench|(create|drop|vacuum|reindex)(db|user)|which|type|grep|id|killall")
 _QUOTED = r"""'([^']*)'|"((?:\\.|[^"\\])*)\""""
 _TOKEN = re.compile(rf"""#[^\n]*|(?P<end>[\n;&|()])|(?P<word>(?:{_QUOTED}|\\.|[^\s;&|()'"])+)""", re.DOTALL)
@@ -131,12 +136,24 @@ def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
         is_value = "=" in word or (at > 0 and re.fullmatch("-[UudD]", words[at - 1]))
         if is_value or not (_SERVER.fullmatch(name) or _ENTRY_POINT.fullmatch(name)):
             continue
+        if at > 0 and _SERVER.fullmatch(name) and not _is_executed(word, words[:at]):
+            continue
         if name == "pg_ctl":
             options = [value for flag, value in pairwise(rest) if flag == "-o"]
             return ("postgres", [*rest, *" ".join(options).split()]) if {"start", "restart"} & {*rest} else None
         if name == "redis-server" or not rest or rest[0].startswith(("-", ">", "2>", _UNKNOWN)):
             return name if _SERVER.fullmatch(name) else "", rest
     return None
+
+
+def _is_executed(word: str, before: list[str]) -> bool:
+    """Return whether a server's name means its program. Backup scripts also name directories and databases so."""
+    first = next((posixpath.basename(each) for each in before if each not in _KEYWORDS), "")
+    if not first or _WRAPPER.fullmatch(first):
+        return True
+    if "/" in word:
+        return posixpath.dirname(word).endswith(("bin", "libexec"))
+    return word != "postgres"
 
 
 def _list_commands(

@@ -116,6 +116,9 @@ FROM_SECRET = {"envFrom": [{"secretRef": {"name": "db"}}]}
         ("postgres:17", "/data", {"args": ["-c", "data_directory=/data/pg"]}, FINE),
         ("postgres:17", "/data", {"args": ["-c", "config_file=/data/pg.conf"]}, UNSURE),
         ("postgres:17", "/data", shell("export PGDATA=/data/pg; exec postgres"), FINE),
+        ("postgres:17", "/data", shell("postgres -D /data/pg & find /tmp/postgres -delete; wait"), FINE),
+        ("postgres:17", "/data", shell("if true; then exec gosu postgres postgres; fi"), OUTSIDE),
+        ("postgres:17", "/data", shell("launcher /usr/lib/postgresql/17/bin/postgres"), OUTSIDE),
         ("postgres:17", "/data", shell("export PGDATA=$BASE/pg; exec postgres"), UNSURE),
         ("bitnami/postgresql", "/data", {"env": {"POSTGRESQL_VOLUME_DIR": "/data"}}, FINE),
         ("bitnami/postgresql", "/data", {"env": {"PGDATA": "/data/pg"}}, FINE),
@@ -146,6 +149,10 @@ def test_an_option_file_from_a_config_map_counts_once_it_is_read(claim_at, files
         {"args": ["psql", "-h", "postgres", "-U", "app"]},
         shell("while sleep 60; do pg_dump -h localhost postgres >/backups/dump; done"),
         shell("until pg_isready -h postgres; do sleep 1; done"),
+        shell("while sleep 60; do pg_dumpall >/backups/dump; find /backups/postgres -mtime +7 -delete; done"),
+        shell("for db in shop postgres; do pg_dump $db >/backups/$db; done; sleep 1d"),
+        shell("cd /backups/postgres && pg_dumpall >dump; sleep 1d"),
+        shell("until getent hosts postgres; do sleep 1; done; pg_receivewal -D /backups"),
     ],
 )
 def test_a_sidecar_that_only_uses_the_image_is_ignored(fields):
@@ -162,6 +169,11 @@ def test_sidecars_neither_hide_nor_cause_an_alarm():
 @pytest.mark.parametrize(("path", "expected"), [(f"{PG}/data", FINE), (PG, FINE), ("/elsewhere", OUTSIDE)])
 def test_the_annotation_overrules_what_hamgr_has_found(path, expected):
     assert judge(make_container("postgres:17", PG), annotations={"hamgr.io/data-directory": path}) == expected
+
+
+@pytest.mark.parametrize("value", ["PATH", "true"])
+def test_an_annotation_that_is_no_absolute_path_causes_no_alarm(value):
+    assert judge(make_container("mariadb", MYSQL), annotations={"hamgr.io/data-directory": value}) == FINE
 
 
 @pytest.mark.parametrize(("templates", "claim_at", "is_outside"), [(1, MYSQL, False), (1, "/x", True), (0, "", False)])
