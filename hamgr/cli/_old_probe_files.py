@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import shlex
-import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import click
 
+from hamgr.cli._pod_exec import make_kubectl, run_exec
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
 from hamgr.protection.workloads import Workload
@@ -16,7 +16,6 @@ from hamgr.protection.write_probe import list_old_files
 
 INIT_CONTAINER = "hamgr-cleanup"
 _OF_THE_SERVER = ("image", "imagePullPolicy", "securityContext", "resources", "env", "volumeMounts")
-_EXEC_S = 30
 
 
 @dataclass(frozen=True)
@@ -55,9 +54,7 @@ class OldProbeFiles:
 
     def remove(self, config: KubeConfig, pods: Sequence[Obj]) -> None:
         """pods: the new ones, which no longer write the file. If that fails, tell the user how to do it."""
-        kubectl = ["kubectl"]
-        kubectl += [f"--kubeconfig={config.kubeconfig}"] if config.kubeconfig else []
-        kubectl += [f"--context={config.context}"] if config.context else []
+        kubectl = make_kubectl(config)
         commands = [[*kubectl, *each] for pod in pods for each in self._list_arguments(name_of(pod))]
         errors = list(filter(None, map(_run, commands))) if commands else ["no pod runs"]
         if errors:
@@ -70,10 +67,4 @@ class OldProbeFiles:
 
 def _run(command: list[str]) -> str:
     """Return why it has failed, or ""."""
-    try:
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_EXEC_S, check=False
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        return f"kubectl exec has failed: {error}"
-    return f"kubectl exec has failed: {done.stderr.strip()}" if done.returncode else ""
+    return run_exec(command)[1]

@@ -11,14 +11,16 @@ import click
 from hamgr.api.codes import START_KILLED
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
+from hamgr.cli._pod_exec import list_open_ports
 from hamgr.cli.exits import CommandError
+from hamgr.kube.connection import KubeConfig
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import POD, STATEFUL_SET, Obj, is_terminating, labels_of, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of, is_ready
-from hamgr.protection.servers import count_restarts, list_main_containers
+from hamgr.protection.servers import count_restarts, find_port, is_probed_over_network, list_main_containers
 from hamgr.protection.start_probes import LONG_START_S
 from hamgr.protection.workloads import Workload
 
@@ -45,6 +47,25 @@ def explain_restart_risk(pod: Obj, *, is_unanswered: bool = False) -> str:
         f"pod {name_of(pod)} is still in its first start, and a restart could interrupt a restore or a crash "
         "recovery. Wait until it serves, or until the kubelet has restarted it"
     )
+
+
+def is_port_still_closed(config: KubeConfig, workload: Workload, pod: Obj) -> bool:
+    """Return whether a Ready pod's SQL server is in the first hour of its first run, and has not opened its port.
+
+    A restore's temporary server passes a probe through the Unix socket. The leader cannot report that start, because
+    a server that it has never reached could as well be behind a firewall.
+    """
+    if not is_ready(pod) or count_restarts(pod) or is_probed_over_network(pod):
+        return False
+    sql_servers = {each.container for each in workload.read_disks(pod).list_directories()}
+    server = next((each for each in list_main_containers(pod) if each.name in sql_servers), None)
+    if server is None or server.running_since is None or time.time() - server.running_since > LONG_START_S:
+        return False
+    open_ports = list_open_ports(config, workload.namespace, pod, server.name)
+    if open_ports is None:
+        return False
+    port = find_port(pod, ())
+    return port not in open_ports if port else not open_ports
 
 
 def is_start_killed(status: StatusDoc, name: str) -> bool:

@@ -155,7 +155,9 @@ def _apply_with_fix(kube: Kube, patch: Patch, fix: Fix) -> None:
     """Send the patch only to the workload for which it was made: it may have changed while the questions waited."""
     now = _read_object(kube, fix.name, "")[1]
     current = _prepare_fix(kube, fix.name, fix.kind, now, adds_write_probe=fix.adds_write_probe)
-    replace(current, status=fix.status).check(is_dry_run=False)
+    current = replace(current, status=fix.status)
+    current.check(is_dry_run=False)
+    current.check_ports(kube.config)
     if all(now["metadata"].get(key) == fix.obj["metadata"].get(key) for key in ("uid", "generation")):
         metadata = patch.body["metadata"] | {"resourceVersion": now["metadata"]["resourceVersion"]}
         with suppress(Conflict):

@@ -12,9 +12,16 @@ from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
-from hamgr.cli._restart_wait import await_new_pods, explain_restart_risk, is_start_killed, is_starting
+from hamgr.cli._restart_wait import (
+    await_new_pods,
+    explain_restart_risk,
+    is_port_still_closed,
+    is_start_killed,
+    is_starting,
+)
 from hamgr.cli.exits import CommandError
 from hamgr.doctor.lenders import find_manager
+from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Kind, Obj, controller_of, listed_in, name_of
 from hamgr.kube.pods import is_ready
@@ -153,9 +160,20 @@ class Fix:
                 f"there. Nothing was changed. This is the patch:\n\n{patch}"
             )
         if reason := self._find_obstacle():
-            raise CommandError(
-                f"cannot patch {self.name}: {reason}. `{self._command} --dry-run` prints the patch. Nothing was changed"
-            )
+            raise self._make_refusal(reason)
+
+    def check_ports(self, config: KubeConfig) -> None:
+        """Raises CommandError if a pod is Ready, but may still be loading a dump. This runs a command in the pod."""
+        if is_start_killed(self.status, self.name):
+            return
+        for pod in self.pods:
+            if is_port_still_closed(config, self._workload, pod):
+                raise self._make_refusal(explain_restart_risk(pod, is_unanswered=True))
+
+    def _make_refusal(self, reason: str) -> CommandError:
+        return CommandError(
+            f"cannot patch {self.name}: {reason}. `{self._command} --dry-run` prints the patch. Nothing was changed"
+        )
 
     def render_manifest_patch(self, body: Obj) -> str:
         """Return a strategic merge patch as YAML, for a chart or a Kustomization. The steps around it are comments."""
@@ -231,7 +249,27 @@ class Fix:
         if needs_removal:
             self._old_files.remove(kube.config, pods)
 
+    def _explain_data_risk(self) -> str:
+        """A doubt about the data directory ends no failover, but it does forbid a restart that nobody needs."""
+        for pod in self.pods:
+            found = self._workload.read_disks(pod, self.get_config_map).find_unkept_data()
+            if found is None:
+                continue
+            if not found.claim_paths:
+                return (
+                    f"container {found.container} mounts no claim, so a restart can erase the database in "
+                    f"{found.path}. Take a dump first"
+                )
+            return (
+                f"hamgr cannot tell whether the data is on a claim, and a restart would erase the database if it is in "
+                f"{found.path}. Ask the server for its data directory. If it is that one, take a dump first; if it is "
+                f"another, name it in the annotation {ANNOTATION_DIRECTORY}"
+            )
+        return ""
+
     def _find_obstacle(self) -> str:
+        if risk := self._explain_data_risk():
+            return risk
         spec, status = self.obj["spec"], self.obj.get("status") or {}
         update = spec.get("updateStrategy") or {}
         if spec.get("paused"):

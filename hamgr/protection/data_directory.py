@@ -56,11 +56,15 @@ class PodDisks:
     get_config_map: GetConfigMap | None = None
 
     def find_stray_data(self) -> DataDirectory | None:
-        """Return the server's directory if the pod has a claim, but not for it.
+        """Return the server's directory if the pod has a claim, but not for it."""
+        return self.find_unkept_data() if self._list_claims() else None
+
+    def find_unkept_data(self) -> DataDirectory | None:
+        """Return the server's directory if it ends with the pod, or may.
 
         If one server of the pod keeps its data, any other is taken for a sidecar, such as one that tests backups.
         """
-        found = self.list_directories() if self._list_claims() else []
+        found = self.list_directories()
         if not found or any(each.is_kept for each in found):
             return None
         return min(found, key=lambda each: each.is_certain)
@@ -214,7 +218,7 @@ def explain_stray_data(name: str, found: DataDirectory) -> str:
         return (
             f"hamgr cannot tell whether the data of {name} is on a claim. It may be in {found.path}, and container "
             f"{found.container} mounts {mounted}. Check that before any restart, and take a dump if it is not. "
-            f"To tell hamgr the real directory, run `{annotate}`"
+            f"If the data is in another directory, run `{annotate}`"
         )
     return (
         f"{name} keeps its data in {found.path}, but container {found.container} mounts {mounted}, so a restart or a "

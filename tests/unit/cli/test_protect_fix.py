@@ -238,6 +238,50 @@ def test_a_ready_pod_whose_server_has_not_answered_is_replaced_only_if_its_start
     assert (len(patches), "first start" in str(result.exception)) == (int(is_killed), not is_killed)
 
 
+LISTENS, ONLY_ON_LOOPBACK = "0: 00000000:0CEA 00000000:0000 0A", "0: 0100007F:0CEA 00000000:0000 0A"
+EXPORTER_LISTENS = f"0: {'0' * 32}:2390 {'0' * 32}:0000 0A"
+
+
+@pytest.mark.parametrize(
+    ("sockets", "state", "is_refused"),
+    [
+        ([], {}, True),
+        ([ONLY_ON_LOOPBACK, EXPORTER_LISTENS], {}, True),
+        ([LISTENS], {}, False),
+        (None, {}, False),
+        ([], {"restarts": 1}, False),
+        ([], {"running_s": 4000}, False),
+    ],
+)
+def test_a_ready_pod_is_not_replaced_while_its_first_start_has_not_opened_the_port(
+    world, monkeypatch, sockets, state, is_refused
+):
+    """The leader cannot tell a restore from a firewall if it has never reached the server. None: exec is forbidden."""
+    printed = "" if sockets is None else "\n".join(["sl local_address rem_address st", *sockets])
+    monkeypatch.setattr("subprocess.run", lambda *_, **__: SimpleNamespace(returncode=1, stdout=printed, stderr="no"))
+    world.server["ports"] = [{"containerPort": 3306}]
+    del world.server["readinessProbe"]
+    set_pod(world, **state)
+    result, patches = run_protect(world, "--yes", "--fix")
+    assert (len(patches), "interrupt a restore" in str(result.exception)) == (int(not is_refused), is_refused)
+
+
+@pytest.mark.parametrize("has_claim", [True, False])
+def test_a_running_server_is_not_restarted_if_that_may_erase_its_data(world, has_claim):
+    if has_claim:
+        world.server |= {"image": "postgres:17", "command": [], "envFrom": [{"secretRef": {"name": "password"}}]}
+        world.server["volumeMounts"][0]["mountPath"] = "/var/lib/postgresql"
+    else:
+        world.spec["volumes"] = [{"name": "data", "emptyDir": {}}]
+    set_pod(world)
+    result, patches = run_protect(world, "--yes", "--fix")
+    assert ("erase the database" in str(result.exception), patches) == (True, [])
+    result, (patch,) = run_protect(world, "--yes")
+    assert ("with one restart" in result.stdout, "spec" in patch) == (False, False)
+    world.deployment["metadata"]["annotations"] = {"hamgr.io/data-directory": "/var/lib/postgresql/pgdata"}
+    assert len(run_protect(world, "--yes", "--fix")[1]) == int(has_claim)
+
+
 @pytest.mark.parametrize(("revision", "graces"), [("new", [30]), ("old", [])])
 def test_a_stateful_sets_crashing_pod_is_deleted_gracefully_if_it_is_outdated(world, monkeypatch, revision, graces):
     monkeypatch.setattr(protect, "_await_status", lambda *_: True)
