@@ -39,7 +39,7 @@ def main() -> None:
         stage.up(lambda _text: None)
         prepare(stage)
         for run in range(1, options.runs + 1):
-            waits.append(play(stage, run))  # noqa: PERF401 - each has its line at once
+            waits.append(play(stage, run))
     finally:
         stage.down()
     print(f"writes waited {statistics.median(waits):.2f} s ({min(waits):.2f} to {max(waits):.2f}), {len(waits)} runs")

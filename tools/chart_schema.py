@@ -249,6 +249,8 @@ VALUES = {
     "snapshots": flag("Lets hamgrd create and delete VolumeSnapshots."),
     "replaceAttacher": flag("Lets hamgr replace a CSI attacher that died with a node."),
     "replaceDns": flag("Lets hamgr replace the cluster's DNS pods that died with a node."),
+    "replaceDeployments": typed("array", "The Deployments in kube-system whose lost pods hamgr replaces.")
+    | {"items": {"type": "string", "pattern": "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"}},
     "attacherLease": scalar("The CSI attacher's Lease in kube-system, which hamgr releases if its holder dies."),
     "global": plain("The values of a parent chart. This chart reads none."),
 }

@@ -147,6 +147,10 @@ replaceAttacher: false
 # It grants the same right as replaceAttacher, so hamgr then replaces a lost attacher too.
 replaceDns: false
 
+# The names of Deployments in kube-system that a new pod needs, such as [tke-eni-ipamd]. hamgr replaces their pods like
+# the DNS pods, and gets the same right. `kubectl hamgr doctor` suggests those that it knows.
+replaceDeployments: []
+
 # The name of the CSI attacher's Lease in kube-system, such as external-attacher-leader-ebs-csi-aws-com. hamgr then
 # releases it when its holder dies with a node, instead of waiting for its expiry. See docs/reference/fencing.md.
 attacherLease: ""

@@ -75,6 +75,7 @@ _OBSTACLES = {
     # the fence
     "admission-unsure": Code(WARNING, UNSURE, "Fix what the webhook or policy refuses, or exempt hamgrd's dry runs"),
     "attacher-dies-with-node": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
+    "platform-pod-dies-with-node": Code(WARNING, WAIT, "Add its Deployment to the chart's `replaceDeployments`"),
     "attacher-lost": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
     DATA_OUTSIDE_CLAIM: Code(WARNING, NO, "Take a dump before any restart, then correct the mount", refuses=True),
     "disk-attached-twice": Code(CRITICAL, NO, "Detach the disk from the other node, and stop trusting its driver"),
@@ -164,7 +165,7 @@ _NOTICES = """
     commit-sync-unseen commits-unsynced connections-not-reset
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
-    no-disk store-not-restorable
+    no-disk store-not-restorable autoscaler-copies-taint platform-pod-unlisted
     data-directory-unsure image-unpinned old-write-probe probe-ends-start
 """
 

@@ -39,6 +39,7 @@ from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
+from hamgr.protection.replacement import describe_failover_price
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
     ANNOTATION_UNPROTECTED,
@@ -243,6 +244,8 @@ def protect(
             for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                 click.echo(f"{script}\n", err=True)
             raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
+        if price := describe_failover_price(name, offer.pods):
+            click.echo(f"{price}\n", err=True)
         is_diskless = any(each.code == "no-disk" for each in diagnosis.findings)
         may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
         annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}

@@ -41,3 +41,4 @@ class ControllerSettings:
     presets: Presets = field(default_factory=Presets)  # for what the cluster file does not set
     reset_connections: bool = False
     replaces_dns: bool = False  # the cluster's DNS pods on a lost node
+    replaced_deployments: tuple[str, ...] = ()  # in kube-system; their pods are replaced like those

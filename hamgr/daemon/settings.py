@@ -298,6 +298,8 @@ class Settings(DaemonSection):
     """Whether hamgrd sees its node's mounts and processes. Without that, it reports nothing about them."""
     replace_dns: bool = False
     """Whether to replace the DNS pods in kube-system on a lost node. That needs the right to delete pods there."""
+    replace_deployments: tuple[str, ...] = ()
+    """The names of further Deployments in kube-system whose pods are replaced in that way."""
     etcd: EtcdSection | None = None
     kubernetes: KubernetesSection = Field(default_factory=KubernetesSection)
     configuration: ConfigurationSection = Field(default_factory=ConfigurationSection)

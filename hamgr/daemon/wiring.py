@@ -426,6 +426,7 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
         presets=presets,
         reset_connections=settings.reset_connections,
         replaces_dns=settings.replace_dns,
+        replaced_deployments=settings.replace_deployments,
     )
 
 

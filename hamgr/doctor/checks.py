@@ -18,6 +18,7 @@ from hamgr.doctor.disks import check_protected_disks, check_replica_sizes
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
+from hamgr.doctor.platform import check_platform
 from hamgr.kube.install import advise_namespaces, advise_upgrade
 from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
@@ -148,7 +149,8 @@ DAEMON_CHECKS: tuple[Check[DaemonFacts], ...] = (
 )
 ATTACHER = Check("CSI attacher", casualties.check_attachers, needs=needs.attacher)
 POWER_FENCE = Check("power fence, if a known cloud disk needs one", fencing.check_power_fence, needs=needs.cloud_disk)
-SURROUNDINGS: tuple[Check[Facts], ...] = (ATTACHER, POWER_FENCE)
+PLATFORM = Check("address allocator and autoscaler", check_platform, needs=needs.platform)
+SURROUNDINGS: tuple[Check[Facts], ...] = (ATTACHER, POWER_FENCE, PLATFORM)
 """The checks of the cluster that need no running hamgrd."""
 SURVIVORS = Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons, needs=needs.pod)
 CLUSTER_CHECKS: tuple[Check[Facts], ...] = (

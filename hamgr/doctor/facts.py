@@ -90,6 +90,7 @@ class Facts(DaemonFacts):
     protected_workloads: Sequence[Workload] = ()
     alone: Collection[str] = ()
     primaries: Collection[str] = ()
+    replaced_deployments: Collection[str] = ()  # in kube-system
 
     @property
     def cache(self) -> Cache:

@@ -68,3 +68,7 @@ def clone(facts: Facts) -> str:
 
 def primary(facts: Facts) -> str:
     return clone(facts) or ("" if any(each.is_serving_instance for each in facts.resources) else "no primary serves")
+
+
+def platform(facts: Facts) -> str:
+    return "" if facts.cache.list(POD, NAMESPACE) else f"no Deployment runs in {NAMESPACE}"

@@ -16,6 +16,7 @@ from hamgr.clusterfile.load import load_yaml
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
 from hamgr.doctor.checks import (
     ATTACHER,
+    PLATFORM,
     POWER_FENCE,
     PROTECTED_CHECKS,
     fails_doctor,
@@ -36,6 +37,7 @@ from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PV, PVC, SERVICE, VOLUME_ATTACHMENT, Kind, Obj, name_of
+from hamgr.kube.platform_pods import KNOWN
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.commit_sync.check import SYNC_UNSEEN
@@ -94,7 +96,8 @@ class Preview:
         cib, down = file.to_live_cib(), [name_of(node) for node in nodes if not ready(node)]
         judge = replace(make_judge(cache, file, cib, self._catalog), down=down)
         store = StoreConfig.of_kubernetes(own_namespace, _CLUSTER, kube.config.read_timeout_s)
-        self._facts = Facts((), (), 0, file, cib, judge, {}, Survey(may_replace_attacher=True), etcd=store)
+        survey = Survey(may_replace_attacher=True)  # as with the suggested values
+        self._facts = Facts((), (), 0, file, cib, judge, {}, survey, replaced_deployments=tuple(KNOWN), etcd=store)
         self._rehearsal = Rehearsal(self._kube.within(_DRY_RUNS_S), cache, time.monotonic, store)
 
     def diagnose(self, *, with_dry_runs: bool = True) -> Diagnosis:
@@ -148,7 +151,8 @@ class Preview:
             return [self._check_version(), CheckResult("nodes, disks and workloads", (), self.blindness), _NEEDS_HAMGRD]
         nodes = CheckResult("two nodes for hamgrd", tuple(self._check_room_for_daemons()))
         attacher = replace(ATTACHER.report(facts), name=f"{ATTACHER.name}, with the suggested values")
-        return [self._check_version(), nodes, attacher, POWER_FENCE.report(facts), _NEEDS_HAMGRD]
+        others = POWER_FENCE.report(facts), PLATFORM.report(facts)
+        return [self._check_version(), nodes, attacher, *others, _NEEDS_HAMGRD]
 
     def _check_version(self) -> CheckResult:
         name = "Kubernetes version"

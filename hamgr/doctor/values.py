@@ -17,6 +17,7 @@ from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import LEASE, POD, PV, SERVICE, Obj, name_of
+from hamgr.kube.platform_pods import list_known_deployments
 
 NEVER_SUGGESTED = "kube-system"
 """Whoever may create pods and read Secrets there controls the cluster."""
@@ -73,6 +74,7 @@ def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | 
             Value(each.key, present[each.key], "As installed.") if present.get(each.key) else each
             for each in (*_suggest_for_attacher(kube, drivers), _suggest_for_dns(kube), _suggest_power_fence(drivers))
         ),
+        *_suggest_deployments(kube, (installed or {}).get("replaceDeployments") or ()),
     ]
 
 
@@ -112,6 +114,20 @@ def _suggest_for_dns(kube: Kube) -> Value:
         "kube-system, so that it can replace that pod after 10 s."
     )
     return Value("replaceDns", True, comment)
+
+
+def _suggest_deployments(kube: Kube, listed: Iterable[str]) -> Iterator[Value]:
+    """Most clusters need none, and get no such line."""
+    try:
+        known = list_known_deployments(kube.list(POD.collection(attachers.NAMESPACE)).items)
+    except Forbidden:
+        known = []
+    if names := list(dict.fromkeys((*listed, *known))):
+        comment = (
+            "A new pod may need these Deployments in kube-system. hamgrd may then delete pods there, so that it can "
+            "replace one that dies with a node after 10 s, instead of about 6 minutes."
+        )
+        yield Value("replaceDeployments", names, comment)
 
 
 def _find_lease(kube: Kube, drivers: Collection[str]) -> tuple[str, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from functools import cached_property
 from math import inf
@@ -29,6 +29,7 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
+from hamgr.kube.platform_pods import select_platform_pods
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, group_pods, list_placements
@@ -128,11 +129,17 @@ class Catalog:
                 lambda: select_dns_pods(cache.list(POD, NAMESPACE), cache.list(SERVICE, NAMESPACE)),
             )
 
-    def list_diskless_pods(self, *, with_dns: bool) -> list[Obj]:
+    def list_platform_pods(self, *, with_dns: bool, deployments: Collection[str]) -> list[Obj]:
+        """Return the pods in kube-system that hamgr is to replace. deployments: their names."""
+        listed = select_platform_pods(self.cache.list(POD, NAMESPACE), deployments) if deployments else []
+        dns = self.list_dns_pods() if with_dns else []
+        return [*dns, *(pod for pod in listed if pod not in dns)]
+
+    def list_diskless_pods(self, *, with_dns: bool, deployments: Collection[str] = ()) -> list[Obj]:
         """Return the pods that would be replaced without a fence if their node died."""
         return [
             *(pod for each in self.list_diskless() for pod in each.pods),
-            *(self.list_dns_pods() if with_dns else ()),
+            *self.list_platform_pods(with_dns=with_dns, deployments=deployments),
         ]
 
     def find_workload(self, name: str) -> Workload | None:

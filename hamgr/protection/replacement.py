@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from hamgr.api.status import Finding, some_of
 from hamgr.kube.fit import Destinations
+from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, controller_of, name_of, namespace_of
+from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import node_of
+from hamgr.protection.servers import list_main_containers
+
+_SLOW_START_S = 20.0
+_LONGEST_START_S = 900.0  # a later change of readiness more likely ended a failure than a start
 
 
 def report_destinations(name: str, node: str, found: Destinations) -> Iterator[Finding]:
@@ -47,3 +53,25 @@ def report_waiting_pod(name: str, node: str, pod: Obj, claim: str) -> Finding:
         f"{name} in a failover. Run it on {node}, or delete it: `kubectl -n {namespace_of(pod)} delete {target}`"
     )
     return Finding("claim-wanted", text, resource=name, node=node)
+
+
+def describe_failover_price(name: str, pods: Iterable[Obj]) -> str:
+    """Return a warning if the workload starts so slowly that replacing it costs much more than a short cut, or ""."""
+    took_s = max(map(_measure_start_s, pods), default=0.0)
+    if took_s <= _SLOW_START_S:
+        return ""
+    return (
+        f"The last start of {name} took {took_s:.0f} s. If its node is cut off for longer than hamgr waits, by default "
+        "up to 10 s, hamgr replaces the pod, and the outage then includes such a start even if the node returns "
+        "sooner. To wait longer, set `fencing.wait` in your Helm values or the cluster file."
+    )
+
+
+def _measure_start_s(pod: Obj) -> float:
+    """Return the time from the start of its containers until they were ready, or 0 if that is unknown."""
+    ready = condition(pod, "ContainersReady")  # unlike Ready, a node's silence does not change it
+    starts = [each.running_since for each in list_main_containers(pod) if each.running_since]
+    if ready.get("status") != "True" or not starts:
+        return 0.0
+    took_s = parse_time(ready.get("lastTransitionTime")) - max(starts)
+    return took_s if took_s <= _LONGEST_START_S else 0.0

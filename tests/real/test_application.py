@@ -15,7 +15,7 @@ from fixtures.protected_campaign.cluster import CampaignCluster
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.cli.incident import read_incidents
-from hamgr.kube.objects import POD, is_terminating
+from hamgr.kube.objects import POD
 from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = pytest.mark.timeout(600)
@@ -140,7 +140,7 @@ def test_an_application_and_a_waiting_client_write_again_after_the_crash_of_thei
         print(f"\nseconds until each client wrote again: {json.dumps(find_returns())}", file=sys.stderr)
         acknowledged = {key for own in commits.values() for key in own}
     assert acknowledged - query(cluster, "SELECT id FROM shop.orders") == set()
-    assert [is_terminating(pod) for pod in list_system_pods(cluster, "coredns") if node_of(pod) == doomed] == [True]
+    assert doomed not in map(node_of, list_system_pods(cluster, "coredns"))
 
     def list_ended_outages():
         return {each.resource for one in read_incidents(cluster.read_published()) for each in one.outages if each.until}

@@ -27,9 +27,7 @@ def audit_blows(blows, schedule):
             what = f"hamgr {f'deleted {name_of(pod)}' if pod else f'detached the disk of {server.pod_name}'}"
             least_s = _SILENCE_S if _has_hamgrd(blow.machine, blow.at - silent_s) else _DIAL_S
             wait_s = _LONG_SILENCE_S if schedule.is_cloud or not server.mounts else least_s
-            if pod and blow.is_forced and not server.mounts:
-                yield f"{UNCLEAN_STOP}: {what} by force, although it has no disk"
-            elif server in fenced or silent_s >= (least_s if schedule.deletion else wait_s):
+            if server in fenced or silent_s >= (least_s if schedule.deletion else wait_s):
                 fenced.add(server)
             elif blow.at - worked_at < _SICK_S and server.sigterm_at > blow.at:
                 yield f"{STOPPED}: {what} {blow.at - worked_at:.1f} s after it worked; silence: {silent_s:.1f} s"

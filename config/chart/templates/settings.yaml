@@ -21,6 +21,7 @@
 {{- end }}
 {{- if .Values.resetConnections }}{{ $_ := set $own "reset-connections" true }}{{ end }}
 {{- if include "hamgr.isOn" .Values.replaceDns }}{{ $_ := set $own "replace-dns" true }}{{ end }}
+{{- with .Values.replaceDeployments }}{{ $_ := set $own "replace-deployments" . }}{{ end }}
 {{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
 {{- $settings := mergeOverwrite $own ($values.settings | default dict) }}
 {{- if and (or $values.caSecret $values.alertPrograms) (kindIs "slice" (dig "alerts" "directories" "" $settings)) }}

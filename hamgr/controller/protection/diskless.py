@@ -1,11 +1,11 @@
-"""Has the pods of protected Deployments without a disk, and the cluster's DNS pods, replaced when their node dies.
+"""Has the pods of protected Deployments without a disk, and the platform's chosen pods, replaced when their node dies.
 
 They take no part in a node's fence and change no database's wait. The fence has passed the guards for them, though.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.api.status import Finding
@@ -20,9 +20,11 @@ from hamgr.controller.protection.steps import Facts, Owner, Phase, Step, choose_
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.nodes import is_declared_off
-from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
+from hamgr.kube.objects import POD, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.platform_pods import name_deployment
 from hamgr.kube.pods import has_run, node_of
 from hamgr.planner.fence_cost import DETECTION_S
+from hamgr.protection._serving import is_serving
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.workloads import Placement, Workload
 
@@ -44,6 +46,7 @@ class DisklessPods:
         self._replacement = replacement
         self._due_at: dict[str, float] = {}  # by dead node
         self._looked_at = parts.clock()
+        self._chosen: dict[str, Obj] = {}  # the pods that are or were due on a node that is still dead, by UID
         self.stranded: dict[str, tuple[Obj, str]] = {}
         self.findings: list[Finding] = []
 
@@ -59,28 +62,53 @@ class DisklessPods:
         self._due_at = {node: self._due_at.get(node) or self._choose_due_time(node) for node in dead}
         cleared = dead & self._leader.list_fenced_nodes()
         due: dict[str, list[Obj]] = {node: [] for node in cleared if parts.clock() >= self._due_at[node]}
-        workloads = self._catalog.list_diskless()
-        for workload in workloads:
+        for workload in self._catalog.list_diskless():
             self._add_stranded_pods(workload, dead, due)
-        if parts.settings.replaces_dns:
-            for pod in self._catalog.list_dns_pods():
-                if node_of(pod) in due and not is_terminating(pod) and not self._find_maintenance(node_of(pod)):
-                    due[node_of(pod)].append(pod)
+        self._add_platform_pods(dead, due)
         self._replacement.note_due(due)
-        own = (pod for each in workloads for pod in each.pods)
-        parts.abandoned[:] = (pod for pod in own if node_of(pod) in due and is_terminating(pod))
+        self._note_abandoned(due)
         self.findings = list(self._report_errors(pod for own in due.values() for pod in own))
         return before != self.findings
 
     def _add_stranded_pods(self, workload: Workload, dead: Collection[str], due: dict[str, list[Obj]]) -> None:
         """Add the workload's pods on dead nodes to those that are due for deletion, unless they have to stay."""
-        stranded = [pod for pod in workload.pods if node_of(pod) in dead and not is_terminating(pod)]
-        holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, stranded))}
-        for pod in stranded:
+        left = [pod for pod in workload.pods if node_of(pod) in dead and not _is_deleted_by_force(pod)]
+        holds = {node: self._explain_hold(workload, node, due) for node in set(map(node_of, left))}
+        for pod in left:
             if not holds[node_of(pod)]:
                 due[node_of(pod)].append(pod)
-        if stranded:
-            self.stranded[workload.id] = stranded[0], max(holds.values())
+        # Somebody else has deleted a terminating pod, so that is no failover. It would block a rollout, though.
+        if stranded := [pod for pod in left if not is_terminating(pod)]:
+            self.stranded[workload.id] = stranded[0], max(holds[node_of(pod)] for pod in stranded)
+
+    def _add_platform_pods(self, dead: Collection[str], due: dict[str, list[Obj]]) -> None:
+        """The last pod of its kind stays if no other node can run it: its node may return with it."""
+        settings = self._parts.settings
+        pods = self._catalog.list_platform_pods(
+            with_dns=settings.replaces_dns, deployments=settings.replaced_deployments
+        )
+        serving = {name_deployment(pod) for pod in pods if is_serving(pod, dead) and not is_terminating(pod)}
+        for pod in pods:
+            node = node_of(pod)
+            if node not in due or _is_deleted_by_force(pod) or self._find_maintenance(node):
+                continue
+            if is_terminating(pod) or name_deployment(pod) in serving or self._fits_another_node(pod):
+                due[node].append(pod)
+
+    def _fits_another_node(self, pod: Obj) -> bool:
+        forecast = make_current_judge(self._parts, self._catalog.cache).forecast
+        return bool(forecast.place(pod, [], node_of(pod)).fitting)
+
+    def _note_abandoned(self, due: Mapping[str, list[Obj]]) -> None:
+        """Remember the deleted pods for as long as their node is away. Kubernetes has forgotten them at once."""
+        self._chosen = {uid: pod for uid, pod in self._chosen.items() if node_of(pod) in due}
+        self._chosen.update((uid_of(pod), pod) for pods in due.values() for pod in pods)
+        abandoned = []
+        for uid, pod in self._chosen.items():
+            present = self._catalog.cache.get(POD, name_of(pod), namespace_of(pod))
+            if present is None or uid_of(present) != uid or is_terminating(present):
+                abandoned.append(pod)
+        self._parts.abandoned[:] = abandoned
 
     def _choose_due_time(self, node: str) -> float:
         """Every daemon hears the heartbeats, so a new leader finds the same time as the last one."""
@@ -129,3 +157,8 @@ class DisklessPods:
             if error := self._replacement.errors.get(uid_of(pod)):
                 text = f"hamgr cannot delete pod {pod['metadata']['namespace']}/{name_of(pod)} on the lost node"
                 yield Finding("pod-not-replaced", f"{text} {node_of(pod)}: {error}", node=node_of(pod))
+
+
+def _is_deleted_by_force(pod: Obj) -> bool:
+    """Such a pod remains only for its finalizers, which another deletion would not remove."""
+    return is_terminating(pod) and not pod["metadata"].get("deletionGracePeriodSeconds")

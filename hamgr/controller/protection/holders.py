@@ -144,9 +144,7 @@ class Holders:
         last = next((each for each in here if each.target.pods is None), None)
         is_running = last is not None and last.outcome is Outcome.PENDING
         detaches_first = self._leader.fences.config.levels_for(node)[0].level == volume.LEVEL.name
-        if (
-            loss is Loss.LOST
-        ):  # the scheduler orders the node's fence; a workload's own comes only if that fails
+        if loss is Loss.LOST:  # the scheduler orders the node's fence; a workload's own comes only if that fails
             has_tried = last is not None and last.discovered and last.outcome is not Outcome.SUCCEEDED
             return Fence.WORKLOAD if has_tried and detaches_first else None
         if self._parts.cluster_state.membership(node) in UP or not detaches_first:

@@ -10,9 +10,10 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.removal import running_on, why_kept
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
-from hamgr.kube.objects import name_of
+from hamgr.kube.objects import Obj, name_of
 from hamgr.kube.pods import node_of
 from hamgr.planner.node_set import WATCHED_ONLY
+from hamgr.protection.catalog import Catalog
 
 _LOOK_EVERY_S = 1.0
 
@@ -38,7 +39,7 @@ class LeavingNodes:
         if file is None or catalog is None or parts.clock() - self._looked_at < _LOOK_EVERY_S:
             return []
         self._looked_at = parts.clock()
-        diskless = set(map(node_of, catalog.list_diskless_pods(with_dns=parts.settings.replaces_dns))) - {""}
+        diskless = set(map(node_of, self._list_diskless_pods(catalog))) - {""}
         before, self._holders = self._holders, frozenset(each.node for each in catalog.list_placements()) | diskless
         if (before - self._holders).intersection(self._cluster.leaving):
             parts.transitions.ask_again("a node holds no protected disk any more")
@@ -79,6 +80,10 @@ class LeavingNodes:
                 self._cluster_state.forget_node(node)
                 self._recorder.emit("node_forgotten", f"node {node} {what}", node=node)
 
+    def _list_diskless_pods(self, catalog: Catalog) -> list[Obj]:
+        settings = self._parts.settings
+        return catalog.list_diskless_pods(with_dns=settings.replaces_dns, deployments=settings.replaced_deployments)
+
     def why_kept(self, node: str) -> str:
         """Why a leaving node cannot be forgotten yet; empty: it can."""
         if (catalog := self._parts.catalog) is not None:
@@ -86,7 +91,7 @@ class LeavingNodes:
                 return "hamgr has not read the protected workloads yet"
             if names := [each.name for each in catalog.list_placements(node)]:
                 return f"it still holds a disk of {some_of(names)}"
-            pods = catalog.list_diskless_pods(with_dns=self._parts.settings.replaces_dns)
+            pods = self._list_diskless_pods(catalog)
             if names := [name_of(pod) for pod in pods if node_of(pod) == node]:
                 return f"it still has pod {some_of(names)}"
         fenced = self._cluster_state.membership(node) is MembershipState.FENCED and not self._fences.cleared(node)

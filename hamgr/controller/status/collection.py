@@ -30,6 +30,7 @@ class LeaderView:
     lent: Mapping[Source, Obj]
     health: LevelHealth = field(default_factory=LevelHealth)
     power_fence: Mapping[str, str] | None = None
+    replaced_deployments: Collection[str] = ()
 
     @classmethod
     def take(cls, parts: Parts, deps: ControllerDeps, background: Background) -> LeaderView:
@@ -50,7 +51,9 @@ class LeaderView:
             silent=silent,
             closed_kubelets=parts.observations.list_closed_kubelets(),
         )
-        return cls(deps, daemons, down, background.workloads.known(), assess_levels(parts), parts.settings.power_fence)
+        lent = background.workloads.known()
+        settings = parts.settings
+        return cls(deps, daemons, down, lent, assess_levels(parts), settings.power_fence, settings.replaced_deployments)
 
     def collect_facts(self, file: ClusterFile, cib: Cib, survey: Survey) -> Facts:
         """Add the watch cache, which there must be."""
@@ -64,4 +67,5 @@ class LeaderView:
             workloads=self.lent,
             survey=survey,
             protected_workloads=catalog.list_workloads() if catalog else (),
+            replaced_deployments=self.replaced_deployments,
         )

@@ -11,7 +11,7 @@ from hamgr.kube.objects import Obj, name_of
 
 
 class AttacherReplacement(PodReplacement):
-    uses_force = True  # a StatefulSet waits for that, and the attachers' Lease keeps two from working at once
+    """The attachers' Lease keeps the old pod and its replacement from working at once."""
 
     def _select(self, kube: Kube, node: str) -> Sequence[Obj]:
         pods = list(filter(is_replaceable, list_attachers(kube, node)))

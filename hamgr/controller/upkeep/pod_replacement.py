@@ -30,7 +30,8 @@ class PodReplacement(Chore):
     """
 
     pause_s = _IDLE_S
-    uses_force = False  # without it, a pod stops cleanly if its node returns
+    # Otherwise the pod stays Terminating while its node is away, and a StatefulSet or a Recreate rollout waits for it.
+    uses_force = True
 
     def __init__(self, kube: Kube | None) -> None:
         super().__init__()

@@ -62,7 +62,7 @@ class ShopWorld(SickWorld):
             raise Conflict(409, "Conflict", "the object has been modified")
         assert has_taint(self.kube.find(NODE, pod["spec"]["nodeName"]), FENCED)
         self.deleted.append((name, grace))
-        self.kube.put(POD, pod | {"metadata": pod["metadata"] | {"deletionTimestamp": text_of(self.time + grace)}})
+        self.kube.apply(self.kube._reflectors[POD], [("DELETED", pod)])
 
     def list_outages(self):
         return self.failovers.take_view().running.get(SHOP, [])
@@ -77,14 +77,14 @@ def world():
 
 
 @pytest.mark.parametrize("is_leader_new", [False, True])
-def test_its_pod_is_deleted_without_force_after_ten_seconds_of_silence_and_the_outage_is_recorded(world, is_leader_new):
+def test_its_pod_is_deleted_by_force_after_ten_seconds_of_silence_and_the_outage_is_recorded(world, is_leader_new):
     world.crash("n2")
     world.pass_time(4)
     assert (world.deleted, world.read_reason()) == ([], "node n2 still has time to return")
     if is_leader_new:
         world.lead()
     world.pass_time(6.5)
-    assert world.deleted == [("shop-1", 30)]
+    assert world.deleted == [("shop-1", 0)]
     world.add_pod("shop", 2, "n1", READY)
     world.pass_time(1)
     assert [pod["metadata"]["name"] for pod in world.parts.abandoned] == ["shop-1"]
@@ -124,7 +124,7 @@ def test_fencing_wait_sets_the_time():
     world = ShopWorld("fencing: {wait: 0s}\n")
     world.crash("n2")
     world.pass_time(1)
-    assert world.deleted == [("shop-1", 30)]
+    assert world.deleted == [("shop-1", 0)]
 
 
 def test_no_pod_leaves_a_dead_node_while_fencing_is_disabled(world):
@@ -192,7 +192,7 @@ def test_the_loss_of_one_replica_is_no_outage_and_its_pod_leaves_the_service_eve
     world.add_pod("shop", 2, "n1", READY)
     world.crash("n2")
     world.pass_time(12)
-    assert (world.deleted, world.list_outages()) == ([("shop-1", 30)], [])
+    assert (world.deleted, world.list_outages()) == ([("shop-1", 0)], [])
 
 
 def test_a_refused_deletion_is_reported_and_keeps_no_other_pod_there(world):
@@ -200,7 +200,7 @@ def test_a_refused_deletion_is_reported_and_keeps_no_other_pod_there(world):
     world.refused = {"shop-1"}
     world.crash("n2")
     world.pass_time(12)
-    assert (world.deleted, [each.code for each in world.diskless.findings]) == ([("shop-2", 30)], ["pod-not-replaced"])
+    assert (world.deleted, [each.code for each in world.diskless.findings]) == ([("shop-2", 0)], ["pod-not-replaced"])
 
 
 def test_it_is_no_part_of_the_fence_of_a_database_and_does_not_delay_that(world):
@@ -235,7 +235,7 @@ def test_of_the_pods_in_kube_system_only_those_of_the_dns_service_are_replaced_a
         world.kube.put(POD, {"metadata": metadata, "spec": {"nodeName": "n2", "containers": []}, "status": READY})
     world.crash("n2")
     world.pass_time(12)
-    assert world.deleted == [("shop-1", 30)] + [("dns", 30)] * replaces_dns
+    assert world.deleted == [("shop-1", 0)] + [("dns", 0)] * replaces_dns
 
 
 @pytest.mark.parametrize(("node", "is_reported"), [("bare", True), ("n2", False)])
@@ -246,3 +246,55 @@ def test_a_late_lease_is_reported_if_the_node_has_no_hamgrd_and_a_protected_pod(
     world.silent["bare"] = world.time - 12
     texts = [each.text for each in world.leader.node_monitor.list_findings()]
     assert texts == ["no hamgrd runs on bare, and its kubelet is late in renewing its Lease"] * is_reported
+
+
+def test_a_pod_that_a_rollout_had_deleted_before_the_crash_is_removed_too(world):
+    deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
+    world.kube.change(POD, "shop-1", metadata=deletion)
+    world.crash("n2")
+    world.pass_time(5)
+    assert world.deleted == []
+    world.pass_time(7)
+    assert world.deleted == [("shop-1", 0)]
+
+
+def test_a_deleted_pod_stays_abandoned_until_its_node_returns(world):
+    world.crash("n2")
+    world.pass_time(600)
+    assert [pod["metadata"]["name"] for pod in world.parts.abandoned] == ["shop-1"]
+    world.silent.clear()
+    world.join("n2")
+    world.pass_time()
+    assert world.parts.abandoned == []
+
+
+def add_platform_pod(world, deployment, node, **spec):
+    owner = {"kind": "ReplicaSet", "name": f"{deployment}-abc", "controller": True}
+    metadata = {"name": f"{deployment}-{node}", "namespace": "kube-system", "labels": {"pod-template-hash": "abc"}}
+    spec = {"nodeName": node, "containers": [], **spec}
+    world.kube.put(POD, {"metadata": metadata | {"ownerReferences": [owner]}, "spec": spec, "status": READY})
+
+
+def list_deployments(world, *names):
+    object.__setattr__(world.parts, "settings", replace(world.parts.settings, replaced_deployments=names))
+
+
+def test_only_the_listed_deployments_of_kube_system_are_replaced_and_only_after_the_wait(world):
+    list_deployments(world, "tke-eni-ipamd")
+    for name in ("tke-eni-ipamd", "metrics-server"):
+        add_platform_pod(world, name, "n2")
+    world.crash("n2")
+    world.pass_time(5)
+    assert world.deleted == []
+    world.pass_time(7)
+    assert world.deleted == [("shop-1", 0), ("tke-eni-ipamd-n2", 0)]
+
+
+@pytest.mark.parametrize("has_second_pod", [False, True])
+def test_the_last_pod_of_the_platform_stays_if_no_other_node_can_run_it(world, has_second_pod):
+    list_deployments(world, "coredns")
+    for node in ("n2", "n1")[: 1 + has_second_pod]:
+        add_platform_pod(world, "coredns", node, nodeSelector={"pool": "system"})
+    world.crash("n2")
+    world.pass_time(12)
+    assert world.deleted == [("shop-1", 0)] + [("coredns-n2", 0)] * has_second_pod

@@ -151,6 +151,7 @@ def test_the_commented_example_shows_the_defaults(tmp_path):
 OTHERS = {
     "reset-connections": True,
     "replace-dns": True,
+    "replace-deployments": ["tke-eni-ipamd"],
     "cluster": "other",
     "node": "n9",
     "etcd.endpoints": ["https://127.0.0.9:2379"],
