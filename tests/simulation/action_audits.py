@@ -89,7 +89,7 @@ class ActionAudits:
         if sender is not self._store.leader and time.time() - self._store.elected_at > _FLIGHT_S:
             self._report(DEPOSED, f"the hamgrd on {sender.machine.name} sent {method} {path}, and another one leads")
 
-    def audit_change(self, kind, old, new):
+    def audit_change(self, method, kind, old, new):
         """Judge a write that has just succeeded. old, new: the object before and after, or None."""
         if kind == NODES and old and new:
             self._audit_release(old, new)
@@ -97,9 +97,9 @@ class ActionAudits:
                 self._audit_untaint(new)
         elif kind == ATTACHMENTS and old is None and new:
             self._audit_attach(new)
-        elif kind == ATTACHMENTS and old and not is_terminating(old) and (new is None or is_terminating(new)):
+        elif kind == ATTACHMENTS and method == "DELETE" and old and not is_terminating(old):
             self._audit_detach(old)
-        elif kind == PODS and old and old["metadata"]["namespace"] == "default" and (not new or is_terminating(new)):
+        elif kind == PODS and method == "DELETE" and old and old["metadata"]["namespace"] == "default":
             self._audit_deletion(old)
 
     def _audit_deletion(self, pod):

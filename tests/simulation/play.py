@@ -16,6 +16,7 @@ from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
 _SETTLE_S, _REPORT_S = 20, 15
+_LATE_NEWS_S = 1.0  # until hamgr has received what a twist kept from it
 _FAILOVER_S, _CLOUD_FAILOVER_S = 15, 40  # generous times of an ordinary failover
 
 
@@ -55,6 +56,7 @@ class SimulatedPlay(Play):
         time.sleep(kernel.chance.uniform(0, 2))  # so that the fault meets the kubelets and daemons at other moments
         self._play()
         ended_at = max((gap.ended for each in (*self._workloads, *self._others) for gap in each.downtimes), default=0)
+        ended_at = max([ended_at, *(gap.ended + _LATE_NEWS_S for gap in self._twists.blind)])
         cluster.within(_REPORT_S, lambda: cluster.statuses[-1][0] > ended_at)  # or an old status would pass for whole
         self._await_true_status()
         self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)

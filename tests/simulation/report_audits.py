@@ -1,5 +1,6 @@
 """Audits hamgr's reports against the model's truth, in the manner of `fixtures.failover_audits`."""
 
+import re
 from itertools import pairwise
 from math import inf
 
@@ -114,7 +115,8 @@ class Reports:
 
     def _says_down(self, finding):
         is_outage = finding.code in ("workload-down", "workload-not-ready") and finding.resource == self._name
-        return is_outage and "may be down" not in finding.text
+        lacks_only_a_replica = re.search(r"has [1-9]\d* of \d+ pods ready:", finding.text)
+        return is_outage and "may be down" not in finding.text and not lacks_only_a_replica
 
     def _has_warned_instead(self, downtime):
         """hamgr does not connect to a pod without a disk, so it can only say that a Ready one may be down."""

@@ -149,7 +149,7 @@ class Witness:
             self._writes.append((method.lower(), path))
             self.blows += filter(None, [blow])
             if kind and self.audits:
-                self.audits.audit_change(kind, old, find_subject())
+                self.audits.audit_change(method, kind, old, find_subject())
                 content = _ACCIDENTS.sub("*", json.dumps([method, part, query, body], sort_keys=True))
                 self._contents[self._name_subject(kind, old or answer.value)].append(content)
 
