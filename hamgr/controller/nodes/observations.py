@@ -67,6 +67,7 @@ class NodeObservations:
         self._clock = clock
         self._promises: dict[str, Any] = {} if promises is None else dict(promises.values)
         self._gone_since: dict[str, float] = {}
+        self._rejoined_at: dict[str, float] = {}
         self._ttl_s: dict[str, float] = {}  # of member leases that are gone
         self._began = clock()
         self._unready: dict[str, tuple[object, float]] = {}  # node: since when by its own word, and by our clock
@@ -115,7 +116,8 @@ class NodeObservations:
             if before != info.boot_id:
                 self._ended_boots.setdefault(node, set()).add(before)
             self._last_boot[node] = info.boot_id
-            self._gone_since.pop(node, None)
+            if self._gone_since.pop(node, None) is not None:
+                self._rejoined_at[node] = self._clock()
             if info.leaving:
                 self._goodbyes.add(node)
             else:
@@ -155,6 +157,8 @@ class NodeObservations:
         if (said := kube_nodes.runtime_trouble(obj)) and not self._is_recovering(node, obj):
             return f"its container runtime hangs: {said}"
         if kube_nodes.condition(obj, "Ready").get("status") != "Unknown" or not self._is_unheard(node):
+            return ""
+        if self._clock() - self._rejoined_at.get(node, -inf) < _LATE_S:  # its kubelet was cut off too, and needs a turn
             return ""
         return "" if self._were_all_unheard() else "it has not reported to Kubernetes for almost a minute"
 
@@ -369,7 +373,10 @@ class NodeObservations:
             return False
         if self._clock() - down_since > _KEY_STAYS_TTLS * (member.ttl_s + self._grace_s()):
             return False
-        return self._notice.heard_since(node, member.id, down_since) is False
+        was_heard = self._notice.heard_since(node, member.id, down_since)
+        if was_heard is None:  # a daemon that has just started has found the key, and cannot tell how old it is
+            return self._leases is not None and node in self.list_presumed_members()
+        return not was_heard
 
     def of(
         self,
