@@ -80,6 +80,12 @@ _BEGINNINGS = {
         scenario="guards/most-nodes-lost",
         audit="acts-without-most-nodes",
     ),
+    "kubelet-gets-a-turn": _rule(
+        "The kubelet of a node that has just returned does not count as failed.",
+        ("controller/nodes/observations", "self._rejoined_at[node] = self._clock()", "pass"),
+        scenario="found/node-turns-unknown-as-it-returns",
+        audit="working-server-stopped",
+    ),
     "stale-view": _rule(
         "No fence begins on a stale view of the store or of Kubernetes.",
         ("fencer/guard", "if api_staleness_s > limits.api_s:", "if False:"),
@@ -299,6 +305,12 @@ _TAINTS = {
         scenario="guards/node-without-disks-crashes",
         audit="early-untaint",
     ),
+    "back-when-heard": _rule(
+        "A fenced node counts as back only after a sign of life.",
+        ("controller/nodes/observations", "and node in self.list_presumed_members()", "and False"),
+        scenario="found/new-daemon-finds-the-key-of-a-crashed-node",
+        audit="early-untaint",
+    ),
     "taint-until-disk-leaves": _rule(
         "A sick node stays tainted until the disk has left it.",
         (f"{_PROTECTION}/taints", "left = self._list_left(records) if up else {}", "left = {}"),
@@ -337,6 +349,7 @@ _PROMISES = {
     "overlap-recorded": _rule(
         "Two servers on one disk are recorded, also without an outage.",
         (f"{_PROTECTION}/overlaps", "if len(workload.pods) < 2 or", "if True or"),
+        (f"{_PROTECTION}/_ledgers", "self._record_past_overlap(workload, claim, ledger, writer)", "pass"),
         scenario="guards/two-servers-without-an-outage",
         audit="overlap-unreported",
     ),

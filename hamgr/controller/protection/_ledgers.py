@@ -8,6 +8,7 @@ from math import inf
 
 import structlog
 
+from hamgr.api.events import TWO_SERVERS
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection._ledger import Ledger, Run
 from hamgr.controller.protection._spans import Seen, Span
@@ -222,7 +223,7 @@ class Ledgers:
             if workload is not None and claim:
                 self._note_users(workload, ledger, [pod for pod in workload.pods if claim in claims_of(pod)])
             self._update_writers(namespace, ledger)
-            self._settle_writers(namespace, claim, ledger)
+            self._settle_writers(name, claim, ledger)
             if ledger.run is None and not self._is_worth_keeping(namespace, claim, ledger, workload):
                 del ledgers[claim]
 
@@ -243,16 +244,28 @@ class Ledgers:
         staying = self.list_staying(namespace, ledger) if workload is None else ()
         return ledger.overlapped_at is not None or any(each.uid not in staying for each in ledger.writers)
 
-    def _settle_writers(self, namespace: str, claim: str, ledger: Ledger) -> None:
+    def _settle_writers(self, workload: str, claim: str, ledger: Ledger) -> None:
         """Forget the pods whose end is proved. The last server stays, since the next outage has to judge its end."""
+        namespace = workload.partition("/")[0]
         staying = self.list_staying(namespace, ledger)
         over = [each for each in ledger.list_other_writers() if each.uid not in staying]
         over = [each for each in over if self._is_over(namespace, claim, each)]
         for writer in over:
             if writer.ended_at and measure_shared_s(writer, ledger.writers, staying) > 0:
+                self._record_past_overlap(workload, claim, ledger, writer)
                 ledger.note_overlap(writer.ended_at)
         for writer in over:
             ledger.settle(writer)
+
+    def _record_past_overlap(self, workload: str, claim: str, ledger: Ledger, writer: Writer) -> None:
+        """`Overlaps` records those that a leader sees. One between two leaders shows only in the pods' times."""
+        if ledger.overlapped_at is not None and ledger.overlapped_at >= writer.created_at:
+            return
+        text = (
+            f"{workload} has run pod {writer.name} and another one on claim {claim} at once. Unless the application "
+            "locks its files, its data may be damaged. Keep one replica, use the strategy Recreate, and check the data"
+        )
+        self._parts.recorder.emit(TWO_SERVERS, text, level="error", resource=workload)
 
     def _is_over(self, namespace: str, claim: str, writer: Writer) -> bool:
         """Return whether a pod that is leaving can no longer write."""
