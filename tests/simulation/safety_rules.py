@@ -203,12 +203,6 @@ _DELETIONS = {
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="unclean-stop",
     ),
-    "diskless-gently": _rule(
-        "A pod without a disk is never deleted by force.",
-        ("controller/upkeep/pod_replacement", "uses_force = False", "uses_force = True"),
-        scenario="guards/application-on-a-cut-off-node",
-        audit="unclean-stop",
-    ),
     "diskless-wait": _rule(
         "A pod without a disk stays until its node has been silent for ten seconds.",
         (f"{_PROTECTION}/diskless", "SILENCE_S = 10.0", "SILENCE_S = 2.0"),

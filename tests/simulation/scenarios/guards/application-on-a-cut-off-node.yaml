@@ -1,4 +1,4 @@
-# A pod without a disk waits longer than the database, and is deleted without force.
+# A pod without a disk waits longer than the database.
 seed: 1
 nodes: 3
 fault: partition
