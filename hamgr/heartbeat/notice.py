@@ -82,6 +82,7 @@ class Notice:
         self._clock = clock
         self._lock = threading.Lock()
         self._asked: dict[str, _Asked] = {}
+        self._host_answered_at: dict[str, float] = {}
         self._late: dict[str, _Late] = {}
         self._begun: dict[tuple[str, str], float] = {}  # who was asked, about whom: when last
         self._pool = pool or ThreadPoolExecutor(_THREADS, thread_name_prefix="heartbeat")
@@ -113,6 +114,10 @@ class Notice:
         """Whether a member's address has just refused or taken a connection, so that its machine runs."""
         asked = self._asked.get(node)
         return asked is not None and asked.heard is not Heard.SILENCE and self._clock() - asked.began < _ANSWERS_LAST_S
+
+    def measure_host_silence_s(self, node: str) -> float:
+        """Return the seconds since a member's address last refused or took a connection; infinite if it never has."""
+        return self._clock() - self._host_answered_at.get(node, float("-inf"))
 
     def lost(self, node: str, others: Collection[str], *, kubelet_silent: bool) -> bool:
         """Whether a member is gone though its lease may not have run out. others: the nodes that are configured
@@ -192,6 +197,8 @@ class Notice:
     def _ask_hamgrd(self, node: str, began: float) -> None:
         heard = self._ask(self._hearing.address_of(node))
         self._asked[node] = _Asked(began, heard)
+        if heard is not Heard.SILENCE:
+            self._host_answered_at[node] = began
 
     def _ask_etcd(self, node: str, began: float) -> None:
         try:

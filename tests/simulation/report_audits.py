@@ -17,6 +17,7 @@ _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
 _VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
+_OLD_LEASE_S = 25.0  # of a Lease without a renewal, until that alone makes a node lost
 _PUBLISHED_S = 2.5  # from the end of an outage to the next status
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
@@ -83,6 +84,8 @@ class Reports:
         fact = f"{self._name} was down from {self._format(downtime)}"
         if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
             return
+        if downtime.last is downtime.next and self._has_only_a_new_lease(downtime):
+            return
         if not any(_overlap_s(span, near) for span, _ in spans):
             least = (span for span, is_upper_bound in spans if not is_upper_bound)  # rounding can shorten them to 0 s
             touches = any(span.began < near.ended and near.began < span.ended + _ROUNDING_S for span in least)
@@ -93,6 +96,20 @@ class Reports:
         said_s = sum(span.took_s for span, _ in own) + self._measure_hidden_s(downtime)
         if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
+
+    def _has_only_a_new_lease(self, downtime):
+        """A leader that has never heard a node cannot tell its silence from closed ports before its Lease is old.
+
+        It has to warn meanwhile.
+        """
+        node = downtime.last.machine.name
+        during = [(at, status) for at, status in self._statuses if downtime.began < at < downtime.ended]
+        if not during or during[-1][1].token == self._statuses[0][1].token:
+            return False
+        own = [(at, status) for at, status in during if status.token == during[-1][1].token]
+        started_at = max(each.joined_at for each in downtime.last.machine.world.machines[own[0][1].leader].daemons)
+        has_warned = all(("member-gone", node) in {(e.code, e.node) for e in status.found} for _, status in own)
+        return has_warned and downtime.began < started_at and downtime.ended - started_at < _OLD_LEASE_S
 
     def _audit_said_down(self, downtime, spans):
         """Even an "or more" must cover the time in which the workload was down and the status said so."""

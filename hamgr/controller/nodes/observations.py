@@ -246,6 +246,7 @@ class NodeObservations:
         obj, sign = self.node_object(node), self.last_sign(node)
         contact = None if obj is None or self._kubelets is None else self._kubelets.look(obj)
         life_s = min(silence_s, sign[0] if sign else inf, contact.answer_age_s if contact else inf)
+        life_s = min(life_s, self._notice.measure_host_silence_s(node))
         return life_s if silence_s - life_s < SUSPECT_S else 0.0
 
     def measure_kubelet_silence_s(self, node: str) -> float:
@@ -255,6 +256,8 @@ class NodeObservations:
         age_s = None if self._leases is None else self._leases.age_s(node)
         late_s = min(age_s or 0.0, self.seen_for_s()) - _LATE_S
         by_port_s = (contact.silent_for_s or 0.0) if contact else 0.0
+        if self._notice is not None:  # a firewall may have closed only the kubelet's port
+            by_port_s = min(by_port_s, self._notice.measure_host_silence_s(node))
         return max(late_s, min(by_port_s, inf if age_s is None else age_s), 0.0)
 
     def is_heard(self, node: str) -> bool:

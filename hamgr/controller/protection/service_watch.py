@@ -20,6 +20,7 @@ from hamgr.controller.protection.node_faults import find_node_fault, may_be_cut_
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.sightings import Sightings, name_run, name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
+from hamgr.kube.nodes import condition
 from hamgr.kube.objects import STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import PodState, is_of_job, judge_pod, node_of
@@ -352,7 +353,7 @@ class ServiceWatch:
         since = self._unserved_at[workload.id, claim]
         # A deleted pod without a disk holds nothing, so its dead node does not explain why no other one serves.
         is_stranded = any(node_of(pod) in dead_nodes and (claim or not is_terminating(pod)) for pod in users)
-        last = self._services[workload.id].get(claim)
+        last = self._services[workload.id].get(claim) or self._recall_deleted_server(workload, claim, users)
         if last is None:
             return None if is_stranded else self._describe_no_start(workload, claim, users, since)
 
@@ -366,6 +367,14 @@ class ServiceWatch:
         found = None if is_stranded else self._describe_end(workload, last, same, since)
         last.is_interrupted |= is_stranded or found is not None
         return found
+
+    def _recall_deleted_server(self, workload: Workload, claim: str, users: list[Obj]) -> Service | None:
+        """A pod that was Ready until its deletion has served, even if that was too short for any round to see."""
+        for pod in filter(is_terminating, users):
+            if condition(pod, "Ready").get("status") == "True":
+                service = self._services[workload.id][claim] = Service(pod, None, count_restarts(pod))
+                return service
+        return None
 
     def _note_service(self, services: dict[str, Service], claim: str, pod: Obj) -> bool:
         """Return whether the pod certainly serves."""

@@ -335,5 +335,6 @@ def test_heartbeats_do_not_measure_the_silence_of_a_node_that_has_outlived_its_h
     cache = SimpleNamespace(get=lambda _kind, name: {"metadata": {"name": name}})
     kubelets = SimpleNamespace(look=lambda _node: Contact(False, 1.5, answer_age_s=answer_age_s))
     notice = SimpleNamespace(measure_silence_s=lambda _node: 5.0, lived_s_ago=lambda _node: 5.25)
+    notice.measure_host_silence_s = lambda _node: float("inf")
     observations = NodeObservations(NOBODY, cache, None, kubelets=kubelets, notice=notice)
     assert observations.measure_silence_s("n1") == silence_s
