@@ -76,6 +76,22 @@ class Resets:
 
 
 @dataclass(frozen=True, slots=True)
+class EndedSessions:
+    """The sessions that deleted pods on an incident's lost nodes had at servers.
+
+    count: how many were ended. unanswered: those whose server could not be reached. spared: those whose client still
+    worked. missed_nodes: the servers' nodes on which no resetter followed the order. missed_pods: the clients on the
+    host's network, whose sessions cannot be told from others.
+    """
+
+    count: int
+    unanswered: int = 0
+    spared: int = 0
+    missed_nodes: tuple[str, ...] = ()
+    missed_pods: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Incident:
     """One disturbance. id: the number of the event that it began with. ordered: somebody asked for it, and
     nothing has failed.
@@ -99,6 +115,8 @@ class Incident:
     unmeasured: bool = False  # its events were written by a release that recorded no outages
     clients_may_hang: bool = False  # a server was lost or fenced, and not all connections are known to be reset
     resets: Resets | None = None  # None: no reset is on record
+    lost_nodes: tuple[str, ...] = ()  # those of `nodes` that fell silent
+    sessions: EndedSessions | None = None  # None: no order to end sessions is on record
 
     @property
     def took_s(self) -> float:

@@ -27,9 +27,9 @@ from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLO
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.incident import seconds as seconds
 from hamgr.api.incident import text_of as text_of
-from hamgr.api.incident_resets import add_resets
+from hamgr.api.incident_resets import add_resets, add_sessions
 from hamgr.api.promotion_verdict import Numbered
-from hamgr.api.resets import CONNECTIONS_RESET
+from hamgr.api.resets import CONNECTIONS_RESET, SESSIONS_ENDED
 from hamgr.api.status import FenceStatus
 
 _REST_S = 15.0  # on an idle cluster, a longer gap between events begins a new story
@@ -49,10 +49,11 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     overlaps = [event for _, event in events if event.code == TWO_SERVERS]
     told = ((story, _told(story, first, readings)) for story in stories if (first := story.first) is not None)
     resets = [event for _, event in events if event.code == CONNECTIONS_RESET]
-    return tuple(
+    found = [
         add_resets(doubt_overlapped_data(incident, story, overlaps), story.fences, story.lost, resets)
         for story, incident in told
-    )
+    ]
+    return add_sessions(found, (event for _, event in events if event.code == SESSIONS_ENDED))
 
 
 def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> list[Story]:

@@ -364,6 +364,7 @@ class StatusDoc:
     zones: tuple[ZoneStatus, ...] = ()  # empty unless the nodes are in several
     refresh_s: int = REFRESH_S  # how often the leader rewrites it unchanged; OLD_S grows with that
     presets: Mapping[str, object] = field(default_factory=dict)  # the leader's, without secrets
+    resets_connections: bool = False  # the chart's value resetConnections
 
     @property
     def found(self) -> tuple[Finding, ...]:

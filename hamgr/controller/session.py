@@ -40,6 +40,8 @@ from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.leader import Leader
 from hamgr.controller.protection import pod_dials
+from hamgr.controller.protection.diskless import SILENCE_S
+from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -54,6 +56,7 @@ from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
 from hamgr.controller.upkeep.resets import ResetOrders
+from hamgr.controller.upkeep.session_orders import SessionOrders
 from hamgr.executor.operations import Op
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
@@ -194,9 +197,11 @@ class LeaderSession:
                 )
             )
         self._reset_orders: ResetOrders | None = None
+        self._session_orders: SessionOrders | None = None
         if settings.reset_connections and kube is not None and deps.cache is not None:
             self._reset_orders = ResetOrders(kube, deps.cache, parts)
-            self._background.chores.append(self._reset_orders)
+            self._session_orders = SessionOrders(kube, deps.cache, parts, SILENCE_S)
+            self._background.chores.extend((self._reset_orders, self._session_orders))
         handlers = RequestHandlers(
             parts,
             self._leader,
@@ -391,8 +396,10 @@ class LeaderSession:
             lease.note_lost(lost)
             lost = [node for node in lost if not lease.is_release_ahead(node)]
         self._background.attachers.note_lost(lost)
-        if self._reset_orders is not None:
-            self._reset_orders.advance(self._leader.fences.records)
+        if self._reset_orders is not None and self._session_orders is not None:
+            dead = list_dead_nodes(self._parts, self._leader)
+            self._reset_orders.advance(self._leader.fences.records, dead)
+            self._session_orders.advance(dead)
         for chore in self._background.chores:
             while chore.news:
                 self._parts.recorder.emit(*chore.news.popleft(), level="warning")

@@ -1,1 +1,1 @@
-"""The resetter: ends its node's TCP connections to the pods that the leader has fenced (docs/clients.md)."""
+"""The resetter: ends its node's TCP connections to and from the pods of a lost node (docs/clients.md)."""

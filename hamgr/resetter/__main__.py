@@ -9,11 +9,13 @@ import sys
 import time
 
 from hamgr import __version__
-from hamgr.api.resets import ORDERS, REPORTS, Order, Report, encode, read_orders
+from hamgr.api.resets import ORDERS, REPORTS, Order, Report, SessionOrder, encode, read_orders, read_session_orders
 from hamgr.kube.errors import KubeError
+from hamgr.kube.objects import Obj
 from hamgr.kube.small_client import ConfigMapClient
 from hamgr.resetter.follower import Follower
-from hamgr.resetter.reset import find_problem
+from hamgr.resetter.reset import find_limit, find_problem
+from hamgr.resetter.sessions import SessionEnder
 
 _WINDOW_S = 120
 _WINDOW_IN_DOUBT_S = 10  # kube-proxy may not have started yet
@@ -24,6 +26,7 @@ class Resetter:
     def __init__(self, client: ConfigMapClient, node: str) -> None:
         self._client, self._node = client, node
         self._follower = Follower(self._fetch_orders)
+        self._ender = SessionEnder(self._fetch_session_orders)
         self._problem = ""
         self._reported: Report | None = None
 
@@ -33,24 +36,33 @@ class Resetter:
         for number, state in enumerate(self._client.watch(ORDERS, window_s)):
             if number == 0:  # now there is at least one connection to track
                 self._problem, self._reported = find_problem(), None
-            self._follow(read_orders(state), is_news=number > 0)
+            self._follow(state, is_news=number > 0)
 
     def _fetch_orders(self) -> dict[str, Order]:
         return read_orders(self._client.get(ORDERS))
 
-    def _follow(self, orders: dict[str, Order], *, is_news: bool) -> None:
+    def _fetch_session_orders(self) -> dict[str, SessionOrder]:
+        return read_session_orders(self._client.get(ORDERS))
+
+    def _follow(self, config_map: Obj, *, is_news: bool) -> None:
+        orders = read_orders(config_map)
+        session_orders = read_session_orders(config_map)
         try:
             self._follower.follow(orders, is_news=is_news)
+            self._ender.follow(session_orders, is_news=is_news)
         except OSError as error:
             self._problem = find_problem() or f"the last reset failed: {error}"
-        if (report := Report(self._problem, dict(self._follower.tallies))) != self._reported:
+        report = Report(self._problem, self._follower.tallies | self._ender.tallies, find_limit())
+        if report != self._reported:
             self._client.set_key(REPORTS, self._node, encode(report))
             self._reported = report
-            if orders or self._problem:
+            subjects = {uid: order.pod for uid, order in orders.items()}
+            subjects |= {key: f"sessions from {order.node}" for key, order in session_orders.items()}
+            if subjects or self._problem:
                 counts = (
-                    f"{orders[uid].pod}: {each.reset} reset, {each.unanswered} unanswered"
-                    for uid, each in report.tallies.items()
-                    if uid in orders
+                    f"{subjects[key]}: {each.reset} reset, {each.unanswered} unanswered, {each.spared} still in use"
+                    for key, each in report.tallies.items()
+                    if key in subjects
                 )
                 _log("; ".join(filter(None, (self._problem, *counts))) or "no connection to reset")
 

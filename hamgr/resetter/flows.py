@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import lru_cache
+from math import inf
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from pyroute2.netlink import NETLINK_NETFILTER, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR
@@ -17,6 +20,8 @@ from pyroute2.netlink.nfnetlink import nfctsocket as ct
 _OPEN = (ct.TCP_CONNTRACK_SYN_SENT, ct.TCP_CONNTRACK_SYN_RECV, ct.TCP_CONNTRACK_ESTABLISHED)
 _HALF_CLOSED = (ct.TCP_CONNTRACK_FIN_WAIT, ct.TCP_CONNTRACK_CLOSE_WAIT)
 _TIMEOUT_S = 5.0
+_ESTABLISHED_TIMEOUT = Path("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established")
+_UNACKNOWLEDGED_TIMEOUT_S = 300
 
 
 class Ends(NamedTuple):
@@ -42,6 +47,19 @@ class Flow(NamedTuple):
     id: int
     zone: int | None
     is_opening: bool
+
+
+class Session(NamedTuple):
+    """An established connection, as its client has sent it and as its server receives it.
+
+    idle_s: the time since its last packet, if all data is acknowledged. Otherwise infinite: the server may only be
+    repeating itself.
+    """
+
+    sent: Ends
+    received: Ends
+    id: int
+    idle_s: float
 
 
 class FlowTable:
@@ -83,6 +101,28 @@ class FlowTable:
                 is_opening = tcp.get_attr("CTA_PROTOINFO_TCP_STATE") == ct.TCP_CONNTRACK_SYN_SENT
                 flows.append(Flow(ends, entry.get_attr("CTA_ID"), entry.get_attr("CTA_ZONE"), is_opening))
         return flows
+
+    def list_sessions(self, clients: Collection[str]) -> list[Session]:
+        """Return the established connections that these addresses have opened."""
+        sessions = []
+        full_timeout_s = int(_ESTABLISHED_TIMEOUT.read_text())
+        for family in set(map(_find_family, clients)):
+            packed = (socket.inet_pton(family, each) for each in clients if _find_family(each) == family)
+            wanted = re.compile(b"|".join(map(re.escape, packed)))
+            for answer in self._request(_encode(ct.nfct_msg(), ct.IPCTNL_MSG_CT_GET, NLM_F_DUMP, family)):
+                if not wanted.search(answer):  # much cheaper than decoding
+                    continue
+                entry = _decode(ct.nfct_msg, answer)
+                state = entry.get_nested("CTA_PROTOINFO", "CTA_PROTOINFO_TCP", "CTA_PROTOINFO_TCP_STATE")
+                if state != ct.TCP_CONNTRACK_ESTABLISHED:
+                    continue
+                sent = _read_ends(entry.get_attr("CTA_TUPLE_ORIG"), family)
+                received = _read_ends(entry.get_attr("CTA_TUPLE_REPLY"), family).reverse()
+                left_s = entry.get_attr("CTA_TIMEOUT")  # each packet sets it anew
+                idle_s = full_timeout_s - left_s if _UNACKNOWLEDGED_TIMEOUT_S < left_s <= full_timeout_s else inf
+                if sent.client in clients:
+                    sessions.append(Session(sent, received, entry.get_attr("CTA_ID"), idle_s))
+        return sessions
 
     def delete(self, ends: Ends, entry_id: int | None = None, zone: int | None = None) -> bool:
         """Return whether there was such an entry."""

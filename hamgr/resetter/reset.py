@@ -21,6 +21,11 @@ _BATCH = 200  # so that the answers fit into the socket's buffer
 _BATCH_WAIT_S = 0.02
 _WAITS_S = (0.55, 0.55, 0.3)  # after each attempt; Linux answers one stray segment in 0.5 s
 _SYN_SEQ = 1
+_BYPASSES = {
+    "cilium_host": "Cilium can route pods' connections past the kernel's connection tracking",
+    "bpfin.cali": "Calico's eBPF mode routes pods' connections past the kernel's connection tracking",
+}
+_LIMITS = {"kube-ipvs0": "in kube-proxy's mode IPVS, a client on the host's network gets no reset"}
 
 
 def find_problem() -> str:
@@ -34,9 +39,16 @@ def find_problem() -> str:
         return f"the kernel offers no connection tracking or no packet sockets ({error.strerror or error})"
     if not count:  # not even this process's own, to the API server
         return "the node does not track connections"
-    if any(name == "cilium_host" for _, name in socket.if_nameindex()):
-        return "Cilium can route pods' connections past the kernel's connection tracking"
-    return ""
+    return _explain_interfaces(_BYPASSES)
+
+
+def find_limit() -> str:
+    """Return which of this node's clients cannot be reset although the others can, or an empty string."""
+    return _explain_interfaces(_LIMITS)
+
+
+def _explain_interfaces(meanings: Mapping[str, str]) -> str:
+    return next((meanings[name] for _, name in socket.if_nameindex() if name in meanings), "")
 
 
 def reset_flows(table: FlowTable, flows: Mapping[Flow, str]) -> dict[str, Tally]:

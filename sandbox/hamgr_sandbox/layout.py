@@ -55,6 +55,7 @@ class Options:
     node_directories: tuple[str, ...] = ()  # each node has its own, empty at first and kept across its reboots
     node_commands: dict[str, list[str]] = field(default_factory=dict)  # by name: run at each boot of a node
     system_pods: bool = False  # on a real Kubernetes, DNS and the attacher run as pods on the nodes
+    proxy_mode: str = "nftables"  # of a real kube-proxy; or iptables
 
     @property
     def has_executor(self) -> bool:

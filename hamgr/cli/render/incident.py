@@ -22,6 +22,10 @@ _WITH_REASONS = ("waiting", "fence", "disk", "starting")
 STEP_LABELS = {"ordered": "requested"}
 """The steps whose label differs from their code in JSON."""
 
+_END_SESSION = (
+    "To end such a session, find it by its client's address in SHOW PROCESSLIST or pg_stat_activity, and use KILL or "
+    "pg_terminate_backend (docs/clients.md)."
+)
 _ROUNDING_S = 0.002
 _WAITED = {
     "noticed": "noticing",
@@ -106,19 +110,21 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
     yield "outage", outages or [f"none: no {subject} was interrupted"]
     if spent := list(_describe_spent(incident)):
         yield "spent", spent
-    if incident.resets or incident.clients_may_hang:
-        yield "clients", list(_describe_clients(incident, zone))
+    if clients := [*_describe_clients(incident, doc, zone), *_describe_sessions(incident, doc)]:
+        yield "clients", clients
     yield "data", [incident.data]
     yield "next", what_next(incident, doc)
 
 
-def _describe_clients(incident: Incident, zone: tzinfo | None) -> Iterator[str]:
+def _describe_clients(incident: Incident, doc: StatusDoc, zone: tzinfo | None) -> Iterator[str]:
     scope = "The outage is the server's."
     if (resets := incident.resets) is None:
-        yield (
-            f"{scope} No reset of connections is recorded, so clients without timeouts may still hang: restart them. "
-            "To prevent that, set the chart's value resetConnections, or give them timeouts (docs/clients.md)."
-        )
+        if incident.clients_may_hang:
+            value = "" if doc.resets_connections else "set the chart's value resetConnections, or "
+            yield (
+                f"{scope} No reset of connections is recorded, so clients without timeouts may still hang: restart "
+                f"them. To prevent that, {value}give them timeouts (docs/clients.md)."
+            )
         return
     if resets.count:
         first = time_of_day(resets.first, zone)
@@ -133,6 +139,28 @@ def _describe_clients(incident: Incident, zone: tzinfo | None) -> Iterator[str]:
         gaps.append(f"{some_of(resets.missed_pods)} had no known port, or its address was in use again")
     if gaps:
         yield f"Clients without timeouts may still hang: {'; '.join(gaps)}. Restart them (docs/clients.md)."
+
+
+def _describe_sessions(incident: Incident, doc: StatusDoc) -> Iterator[str]:
+    """Say what became of the sessions of the clients that were lost with a node."""
+    sessions = incident.sessions
+    if not incident.lost_nodes or not (sessions or incident.outages or doc.protected):
+        return
+    nodes = some_of(incident.lost_nodes)
+    if sessions is None:
+        yield f"A client that died with {nodes} may still hold locks in a database. {_END_SESSION}"
+        return
+    ended = f"{sessions.count or 'no'} session{'s' * (sessions.count > 1)}"
+    yield f"hamgr ended {ended} of deleted pods on {nodes}. A pod there that is not deleted yet keeps its locks."
+    gaps = [f"the server did not answer for {sessions.unanswered}"] if sessions.unanswered else []
+    if sessions.spared:
+        gaps.append(f"the client of {sessions.spared} still worked")
+    if sessions.missed_nodes:
+        gaps.append(f"no resetter ended sessions on {some_of(sessions.missed_nodes)}")
+    if sessions.missed_pods:
+        gaps.append(f"{some_of(sessions.missed_pods)} shared its node's address")
+    if gaps:
+        yield f"Other sessions may still hold locks: {'; '.join(gaps)}. {_END_SESSION}"
 
 
 def _describe_spent(incident: Incident) -> Iterator[str]:

@@ -72,7 +72,9 @@ class Doctor:
         dry_runs = (*self._check_starts(facts, servers.append), *self._rehearse_all(kube, facts))
         results = _add_dry_runs(results, dry_runs, needs.workload(facts) or self._explain_backlog(facts))
         if self.parts.settings.reset_connections:
-            results += check_resetters(kube, self.parts.settings.namespace, facts.cache.list(NODE), facts.judge.down)
+            nodes = facts.cache.list(NODE)
+            namespaces = {each.namespace for each in facts.subjects}
+            results += check_resetters(kube, self.parts.settings.namespace, nodes, facts.judge.down, namespaces)
         if catalog is not None:
             candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
             refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}

@@ -313,6 +313,7 @@ class Reporter:
             updated_at=time_text(self._now()),
             refresh_s=round(self._parts.settings.status_refresh_s),
             presets=self._parts.settings.presets.publish(),
+            resets_connections=self._parts.settings.reset_connections,
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
             revision=number if type(number := self._applied.get("revision")) is int else 0,

@@ -4,11 +4,22 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
-from hamgr.api.resets import CONNECTIONS_RESET, ORDERS, REPORTS, Order, Tally, encode, read_reports
+from hamgr.api.resets import (
+    CONNECTIONS_RESET,
+    ORDERS,
+    REPORTS,
+    SESSIONS_KEY,
+    Order,
+    Report,
+    Tally,
+    encode,
+    read_orders,
+    read_reports,
+)
 from hamgr.cluster.isolation import find_isolated
 from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
@@ -39,7 +50,8 @@ from hamgr.kube.resetters import find_gaps
 _LASTS_S = 60.0  # clients keep connecting until kube-proxy and their DNS caches have dropped the address
 _BUSY_FOR_S = 20.0
 _AWAIT_S, _BUSY_S, _CALM_S, _IDLE_S = 0.05, 0.5, 2.0, 600.0
-_STALE_S = 3.0
+STALE_S = 3.0
+"""An older view of the pods cannot vouch that an address is unused."""
 _FIRST_EVENT_AFTER_S = 2.0
 _EVENT_EVERY_S = 2.0
 _ROUTING_LABELS = (LABEL_ROLE, LABEL_READS, LABEL_SERVES)  # a fence removes them before it deletes the pod
@@ -48,7 +60,7 @@ _ROUTING_LABELS = (LABEL_ROLE, LABEL_READS, LABEL_SERVES)  # a fence removes the
 class _Suspect(NamedTuple):
     """A pod that a fence is about. is_stopped: the fence has ended it gracefully.
 
-    is_abandoned: it has no disk and was only deleted, so it shuts down cleanly if its node returns.
+    is_abandoned: it has no disk and was only deleted, so its order ends if its node returns.
     """
 
     namespace: str
@@ -60,18 +72,21 @@ class _Suspect(NamedTuple):
 
 @dataclass(slots=True)
 class _Taken:
+    """ends_with_return: as in `Order`. tallies: by the resetter's node."""
+
     pod: Obj
     fence: str
     since: float
-    is_abandoned: bool = False
+    ends_with_return: bool = False
     order: Order | None = None
     is_reused: bool = False
+    tallies: dict[str, Tally] = field(default_factory=dict)
     told: Tally | None = None
     told_at: float = 0.0
 
 
 class ResetOrders(Chore):
-    """`advance` belongs to the control thread. A new leader finds the same pods in the fences and its own cache."""
+    """`advance` belongs to the control thread. A new leader continues the orders that it finds."""
 
     pause_s = _BUSY_S
 
@@ -82,14 +97,18 @@ class ResetOrders(Chore):
         self._reports_path = CONFIG_MAP.path(REPORTS, parts.settings.namespace)
         self._suspects: Mapping[str, _Suspect] = {}  # by UID, as the next
         self._taken: dict[str, _Taken] = {}
+        self._dead: Collection[str] = ()
         self._written: set[str] | None = None
         self._events: deque[tuple[str, dict[str, Any]]] = deque()
 
-    def advance(self, fences: Iterable[FenceRecord]) -> None:
+    def advance(self, fences: Iterable[FenceRecord], dead: Collection[str] = ()) -> None:
+        """dead: the nodes that are lost and do not answer."""
         suspects = dict((*self._list_isolated(), *_list_fenced(fences, self._parts.now())))
         for pod in self._parts.abandoned:
             suspects[uid_of(pod)] = _Suspect(namespace_of(pod), name_of(pod), "", is_abandoned=True)
-        if suspects != self._suspects:
+        dead = {*dead, *map(node_of, self._parts.abandoned)}
+        if (suspects, dead) != (self._suspects, self._dead):
+            self._dead = dead
             self._suspects = suspects
             self.wake()
         while self._events:
@@ -105,11 +124,12 @@ class ResetOrders(Chore):
 
     def run_once(self) -> None:
         self.pause_s, suspects = _BUSY_S, self._suspects
+        if self._written is None:
+            self._inherit_orders()
         for uid in suspects.keys() - self._taken.keys():
             if taken := self._find_taken(uid, suspects[uid]):
                 self._taken[uid] = taken
         now = self._clock()
-        self._taken = {uid: each for uid, each in self._taken.items() if uid in suspects or not each.is_abandoned}
         recent = {uid: each for uid, each in self._taken.items() if now - each.since < _LASTS_S}
         self._taken = {uid: each for uid, each in self._taken.items() if uid in recent or uid in suspects}
         self._write_orders(recent)
@@ -121,6 +141,15 @@ class ResetOrders(Chore):
         else:
             self._forget_deleted_nodes()
             self.pause_s = _IDLE_S
+
+    def _inherit_orders(self) -> None:
+        """A pod that was deleted by force has left no other trace that this leader is sure to know."""
+        found = self._kube.get(self._orders_path)
+        for uid, order in read_orders(found).items():
+            since = self._clock() - max(self._parts.now() - order.taken_at, 0.0)
+            if order.node:  # an earlier release wrote too little
+                self._taken[uid] = _Taken(_recall_pod(uid, order), order.fence, since, order.ends_with_return, order)
+        self._written = {key for key in found.get("data") or {} if not key.startswith(SESSIONS_KEY)}
 
     def _find_taken(self, uid: str, suspect: _Suspect) -> _Taken | None:
         """Return the pod once it is gone, unless it has shut down by itself."""
@@ -138,32 +167,48 @@ class ResetOrders(Chore):
             return None
         if not addresses_of(pod) or (has_ended(pod) and not suspect.is_stopped):
             gone_for_s = _LASTS_S  # nothing to order
-        return _Taken(pod, suspect.fence, self._clock() - gone_for_s, suspect.is_abandoned)
+        # A dead node that returns with its address resets the old connections itself, and may run the next server.
+        has_address_of_dead_node = _is_on_host_network(pod) and node_of(pod) in self._dead
+        return _Taken(pod, suspect.fence, self._clock() - gone_for_s, suspect.is_abandoned or has_address_of_dead_node)
 
     def _write_orders(self, recent: Mapping[str, _Taken]) -> None:
-        if self._written is None:
-            self._written = set(self._kube.get(self._orders_path).get("data") or {})
         namespaces = {namespace_of(each.pod) for each in recent.values() if each.order is None}
         services = {name: self._kube.list(SERVICE.collection(name)).items for name in namespaces}
         orders: dict[str, str | None] = {}
         for uid, taken in recent.items():
             pod, is_first = taken.pod, taken.order is None
             if taken.order is None:
-                name, ports = f"{namespace_of(pod)}/{name_of(pod)}", _list_ports(pod, services[namespace_of(pod)])
-                taken.order = Order(name, tuple(addresses_of(pod)), ports)
-            taken.is_reused = taken.is_reused or self._cache.census.is_address_reused(pod, taken.order.ports)
-            if not taken.is_reused and self._cache.staleness_s(POD) < _STALE_S:
+                taken.order = self._make_order(taken, services[namespace_of(pod)])
+            is_node_up = node_of(pod) not in self._dead
+            if taken.ends_with_return and is_node_up:
+                continue
+            taken.is_reused |= self._cache.census.is_address_reused(pod, taken.order.ports, is_node_up=is_node_up)
+            if not taken.is_reused and self._cache.staleness_s(POD) < STALE_S:
                 orders[uid] = encode(replace(taken.order, checked=repr(self._parts.now()), is_first=is_first))
-        if patch := dict.fromkeys(self._written) | orders:
-            self._written |= orders.keys()  # a request that fails may still take effect
+        written = self._written or set()
+        if patch := dict.fromkeys(written) | orders:
+            self._written = written | orders.keys()  # a request that fails may still take effect
             self._kube.patch_merge(self._orders_path, {"data": patch})
             self._written = set(orders)
+
+    def _make_order(self, taken: _Taken, services: Iterable[Obj]) -> Order:
+        pod = taken.pod
+        return Order(
+            pod=f"{namespace_of(pod)}/{name_of(pod)}",
+            addresses=tuple(addresses_of(pod)),
+            ports=list_ports(pod, services),
+            node=node_of(pod),
+            fence=taken.fence,
+            taken_at=self._parts.now() - (self._clock() - taken.since),
+            is_on_host_network=_is_on_host_network(pod),
+            ends_with_return=taken.ends_with_return,
+        )
 
     def _read_reports(self, recent: Mapping[str, _Taken]) -> None:
         reports, now = read_reports(self._kube.get(self._reports_path)), self._clock()
         gaps: Mapping[str, str] | None = None
         for uid, taken in recent.items():
-            tally = sum((each.tallies.get(uid, Tally()) for each in reports.values()), Tally())
+            tally = note_tallies(taken.tallies, reports, uid)
             is_early = tally == Tally() and now - taken.since < _FIRST_EVENT_AFTER_S
             if taken.told and (tally.reset + tally.unanswered <= taken.told.reset + taken.told.unanswered):
                 continue
@@ -174,8 +219,12 @@ class ResetOrders(Chore):
             taken.told, taken.told_at = tally, now
             node, pod = node_of(taken.pod), taken.order.pod
             data = {"node": node, "pod": pod, "uid": uid, "fence": taken.fence, **asdict(tally)}
-            data |= {"taken_at": self._parts.now() - (now - taken.since), "gaps": sorted(gaps.keys() - {node})[:20]}
-            is_skipped = (taken.is_reused and not tally.reset) if taken.order.ports else not taken.is_abandoned
+            data |= {"taken_at": taken.order.taken_at, "gaps": sorted(gaps.keys() - {node})[:20]}
+            is_skipped = (
+                (taken.is_reused and not tally.reset)
+                if taken.order.ports
+                else not taken.ends_with_return or bool(taken.fence)
+            )
             data |= {"is_skipped": is_skipped}
             self._events.append((f"connections to pod {pod} that were reset: {tally.reset}", data))
             self._parts.wake()
@@ -183,8 +232,30 @@ class ResetOrders(Chore):
     def _forget_deleted_nodes(self) -> None:
         reported = self._kube.get(self._reports_path).get("data") or {}
         gone = [node for node in reported if self._cache.get(NODE, node) is None]
-        if gone and self._cache.staleness_s(NODE) < _STALE_S:
+        if gone and self._cache.staleness_s(NODE) < STALE_S:
             self._kube.patch_merge(self._reports_path, {"data": dict.fromkeys(gone)})
+
+
+def note_tallies(known: dict[str, Tally], reports: Mapping[str, Report], key: str) -> Tally:
+    """Update an order's tallies by node, and return their sum. A resetter forgets its own when it restarts."""
+    for node, report in reports.items():
+        if key in report.tallies and report.tallies[key].reset >= known.get(node, Tally()).reset:
+            known[node] = report.tallies[key]
+    return sum(known.values(), Tally())
+
+
+def _is_on_host_network(pod: Obj) -> bool:
+    return bool(pod["spec"].get("hostNetwork"))
+
+
+def _recall_pod(uid: str, order: Order) -> Obj:
+    """Return as much of a pod as is needed to continue its order."""
+    namespace, _, name = order.pod.partition("/")
+    return {
+        "metadata": {"namespace": namespace, "name": name, "uid": uid},
+        "spec": {"nodeName": order.node, "hostNetwork": order.is_on_host_network},
+        "status": {"podIPs": [{"ip": each} for each in order.addresses]},
+    }
 
 
 def _list_fenced(fences: Iterable[FenceRecord], now: float) -> Iterator[tuple[str, _Suspect]]:
@@ -197,7 +268,7 @@ def _list_fenced(fences: Iterable[FenceRecord], now: float) -> Iterator[tuple[st
                 yield pod.uid, _Suspect(pod.namespace, pod.name, record.id, str(pod) in stopped)
 
 
-def _list_ports(pod: Obj, services: Iterable[Obj]) -> tuple[int, ...]:
+def list_ports(pod: Obj, services: Iterable[Obj]) -> tuple[int, ...]:
     """Return the TCP ports that the pod declares, or to which a Service leads."""
     containers = (*listed_in(pod["spec"], "containers"), *listed_in(pod["spec"], "initContainers"))
     ports = [(port, port.get("containerPort")) for each in containers for port in listed_in(each, "ports")]

@@ -79,7 +79,7 @@ def list_services(layout: Layout, record: Record, name: str, kubelet_args: Seque
         "kube-proxy": [
             find_program("kube-proxy"),
             f"--kubeconfig={component_kubeconfig(layout, 'kube-proxy')}",
-            "--proxy-mode=nftables",
+            f"--proxy-mode={record.options.proxy_mode}",
             "--conntrack-max-per-core=0",  # any other value changes the whole machine's limit
             "--oom-score-adj=0",
         ],

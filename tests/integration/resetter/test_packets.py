@@ -6,11 +6,22 @@ import sys
 from dataclasses import replace
 
 import pytest
-from fixtures.node_network import IPV4, IPV6, NODE_PORT, OTHER_PORT, PORT, SERVICE_PORT, Namespace, NodeNetwork
+from fixtures.node_network import (
+    IPV4,
+    IPV6,
+    NODE_PORT,
+    OTHER_PORT,
+    PORT,
+    SERVICE_PORT,
+    Namespace,
+    NodeNetwork,
+    assert_reset,
+    assert_works,
+)
 
 from hamgr.api.resets import Order
 from hamgr.resetter.follower import Follower
-from hamgr.resetter.reset import find_problem
+from hamgr.resetter.reset import find_limit, find_problem
 
 pytestmark = pytest.mark.root
 FAMILIES = pytest.mark.parametrize("addresses", [IPV4, IPV6], ids=["IPv4", "IPv6"])
@@ -56,19 +67,6 @@ def list_paths(network, addresses):
         (network.pod, addresses.lost, PORT),
         (network.node, addresses.lost, PORT),
     ]
-
-
-def assert_works(link, accepted):
-    link.sendall(b"?")
-    assert accepted.recv(1) == b"?"
-    accepted.sendall(b"!")
-    assert link.recv(1) == b"!"
-
-
-def assert_reset(link):
-    link.settimeout(0.5)
-    with pytest.raises(ConnectionError):
-        link.recv(1)
 
 
 @FAMILIES
@@ -180,6 +178,12 @@ def test_a_node_reports_whether_it_tracks_connections(network):
     bare = Namespace()
     network.callback(bare.close)
     assert (network.node.call(find_problem), bare.call(find_problem)) == ("", "the node does not track connections")
+
+
+def test_a_node_in_ipvs_mode_reports_its_limit(network):
+    assert network.node.call(find_limit) == ""
+    network.node.run("ip link add kube-ipvs0 type bridge")
+    assert "a client on the host's network gets no reset" in network.node.call(find_limit)
 
 
 @pytest.mark.parametrize(("kept", "lacks"), [("+net_admin,+net_raw", False), ("+net_admin", True), ("+net_raw", True)])
