@@ -340,6 +340,12 @@ _PROMISES = {
         scenario="found/server-restarts-beside-a-deleted-pod",
         audit="false-intact",
     ),
+    "late-fence": _rule(
+        "A fence does not vouch for a pod whose replacement may already have run beside it.",
+        (f"{_PROTECTION}/_writers", "if not replacements:", "if True:"),
+        scenario="guards/crash-beside-a-deleted-pod",
+        audit="false-intact",
+    ),
     "overlap-recorded": _rule(
         "Two servers on one disk are recorded, also without an outage.",
         (f"{_PROTECTION}/overlaps", "if len(workload.pods) < 2 or", "if True or"),
