@@ -52,6 +52,7 @@ class Ledger:
     interrupted: the UID of the pod that served until the present outage, or "" if that is unknown.
     settled: the last pods that have left `writers`. The watch cache remembers them, but not the proof of their end.
     overlapped_at: when two servers last ran on the claim together.
+    pruned_at: when the present outage last had so many writers that the ended ones were forgotten; else 0.
     """
 
     run: Run | None = None
@@ -60,6 +61,7 @@ class Ledger:
     interrupted: str = ""
     settled: list[str] = field(default_factory=list)
     overlapped_at: float | None = None
+    pruned_at: int = 0
 
     def __post_init__(self) -> None:
         if not 0 <= (self.overlapped_at or 0.0) < LAST_TIME:

@@ -24,6 +24,7 @@ from hamgr.protection.workloads import Workload
 
 _KILL_MARGIN_S = 30.0  # after a pod's grace period, for a busy kubelet to notice the deletion and for SIGKILL to work
 _LOOK_EVERY_S = 1.0  # at a pod that is not the server; its end need not change the workload
+_MOST_WRITERS = 50  # in one outage, as when each new pod is evicted; one takes about 200 bytes of the store
 _WATCHED = "watched"  # the name of one more record; that of a workload has slashes
 
 log = structlog.get_logger(__name__)
@@ -127,6 +128,7 @@ class Ledgers:
         """Note every pod that may have used the claim since its last server, even for a moment between two rounds."""
         ledger = self.get(workload.id, claim)
         since = next((each.created_at for each in ledger.writers if each.uid == ledger.interrupted), int(began))
+        since = max(since, ledger.pruned_at)
         present = set(map(uid_of, workload.pods))
         users = []
         for pod in self.list_known_users(workload.namespace, (claim,)):
@@ -216,10 +218,12 @@ class Ledgers:
         namespace = name.partition("/")[0]
         for claim, ledger in list(ledgers.items()):
             if claim in down:  # an outage keeps every doubt that it has had, until it has its verdict
+                self._prune_writers(name, claim, ledger)
                 continue
             if ledger.is_in_outage:
                 ledger.spans = [each for each in ledger.spans[-1:] if each.seen is not Seen.DOWN]
                 ledger.interrupted = ""
+                ledger.pruned_at = 0
             if workload is not None and claim:
                 self._note_users(workload, ledger, [pod for pod in workload.pods if claim in claims_of(pod)])
             self._update_writers(namespace, ledger)
@@ -243,6 +247,14 @@ class Ledgers:
             return False
         staying = self.list_staying(namespace, ledger) if workload is None else ()
         return ledger.overlapped_at is not None or any(each.uid not in staying for each in ledger.writers)
+
+    def _prune_writers(self, workload: str, claim: str, ledger: Ledger) -> None:
+        """Keep the ledger of a long outage small. Its verdict then lacks those pods, and so proves nothing."""
+        count = len(ledger.writers)
+        if count > _MOST_WRITERS:
+            self._settle_writers(workload, claim, ledger)
+        if len(ledger.writers) < count:
+            ledger.pruned_at = int(self._parts.now())
 
     def _settle_writers(self, workload: str, claim: str, ledger: Ledger) -> None:
         """Forget the pods whose end is proved. The last server stays, since the next outage has to judge its end."""

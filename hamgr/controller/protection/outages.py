@@ -283,6 +283,8 @@ class Outages:
             staying = self._ledgers.list_staying(failover.workload.partition("/")[0], ledger)
             staying -= list_fenced_pods(fences)
             verdicts.append(judge_data(ledger.writers, ledger.interrupted, staying, fences))
+            if ledger.pruned_at:
+                verdicts.append(DataVerdict.UNPROVED)
             if ledger.overlapped_at is not None:
                 overlaps.append(ledger.overlapped_at)
             # A fence that came too late for this verdict has still ended the pod, which matters for the next one.

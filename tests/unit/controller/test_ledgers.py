@@ -218,3 +218,20 @@ def test_a_long_crash_loop_keeps_a_short_list_of_spans_and_its_whole_length():
     flaps = [((Seen.NOT, Seen.DOWN)[at % 2], at) for at in range(200, 1200)]
     spans = make_outage(*flaps, (Seen.SERVING, 1300))
     assert (len(spans) <= 12, _spans.measure_outage([spans])) == (True, Bounds(100, "last answer", 1300, True))
+
+
+def test_a_ledger_stays_small_in_an_outage_with_ever_new_pods_and_vouches_for_nothing(world):
+    def evict(pod):
+        ended = {"name": "main", "state": {"terminated": {"exitCode": 0, "finishedAt": text_of(world.time)}}}
+        world.kube.change(POD, pod, status={"phase": "Failed", "containerStatuses": [ended]})
+        world.kube.remove(POD, pod)
+        world.pass_time(1)
+
+    for number in range(2, 100):
+        evict(f"db-{number - 1}")
+        world.add_pod("db", number, "n3", {"phase": "Pending"})
+        world.kube.change(POD, f"db-{number}", metadata={"creationTimestamp": text_of(world.time)})
+        world.pass_time(0.5)
+    assert len(world.etcd.values[f"state/ledgers/{DB}"]["claims"]["data-db"]["writers"]) <= 50
+    assert restart_server(world, "db-99", restarts=0) == "unproved"
+    assert restart_server(world, "db-99") == "kept"
