@@ -71,13 +71,17 @@ class Downtime:
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """follows: when the last outage of the page before it ended; 0 for the first page."""
+    """follows: when the last outage of the page before it ended; 0 for the first page.
+
+    partial_until: when its first lines were taken from an earlier version's event log, if that was full.
+    """
 
     lines: list[Downtime]
     follows: float = 0.0
+    partial_until: float = 0.0
 
     def __post_init__(self) -> None:
-        if not 0 <= self.follows < LAST_TIME:
+        if not all(0 <= at < LAST_TIME for at in (self.follows, self.partial_until)):
             raise ValueError("its time is not seconds since the epoch")
 
     @property
@@ -109,7 +113,8 @@ def list_logged_downtimes(events: Sequence[Event]) -> Iterator[Downtime]:
             if outage.until and own:
                 bounds = Bounds(seconds(outage.since), outage.since_by, seconds(outage.until), outage.served)
                 verdict = str(DataVerdict.read(own[0]))
-                yield Downtime.of(outage.resource, bounds, incident.cause, verdict, is_planned=incident.ordered)
+                cause = incident.cause.removeprefix(f"{outage.resource} is down: ")
+                yield Downtime.of(outage.resource, bounds, cause, verdict, is_planned=incident.ordered)
 
 
 def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list[Incident]:
@@ -136,11 +141,15 @@ class Total:
     has_lower_bounds: bool
 
 
-def sum_downtimes(chosen: Iterable[Incident], since: float, now: float) -> list[Total]:
+def sum_downtimes(chosen: Iterable[Incident], since: float, now: float, pages: Iterable[Page] = ()) -> list[Total]:
     """Count only the time after `since`, and no second twice. An open outage counts until now."""
+    lines = {(line.workload, text_of(line.since)): line for page in pages for line in page.lines}
     by_resource: dict[str, list[Outage]] = {}
     for incident in chosen:
         for outage in incident.outages:
+            # An incident gives no end for an outage in which the workload was scaled to zero, but its line does.
+            if outage.meant and (line := lines.get((outage.resource, outage.since))):
+                (outage,) = line.to_incident().outages
             if not outage.meant and (not outage.until or seconds(outage.until) >= since):
                 by_resource.setdefault(outage.resource, []).append(outage)
     totals = []

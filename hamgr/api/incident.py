@@ -121,4 +121,4 @@ class Incident:
     @property
     def took_s(self) -> float:
         """From its beginning to its end. Later steps, such as the return of the node, do not count."""
-        return round(seconds(self.ended) - seconds(self.began), 3) if self.steps else 0.0
+        return round(seconds(self.ended) - seconds(self.began), 3) if self.steps or self.outages else 0.0

@@ -45,7 +45,7 @@ def incident(ctx: click.Context, id: int | None, last: bool, since: float | None
         found = read_incidents(store)
         doc = published(store)
         logged_since = None if since is None else _find_start_of_log(store)
-        pages = [] if since is None else read_pages(store.read(DOWNTIMES).values)
+        pages = read_pages(store.read(DOWNTIMES).values) if id is None else []
     finally:
         store.close()
     if id is None:
@@ -55,7 +55,7 @@ def incident(ctx: click.Context, id: int | None, last: bool, since: float | None
         chosen = [one for one in found if seconds(one.ended) >= since or not one.over]
         if output == TEXT:
             click.echo(render_list(chosen))
-            if totals := sum_downtimes(chosen, since, time.time()):
+            if totals := sum_downtimes(chosen, since, time.time(), pages):
                 click.echo(f"\n{render_totals(totals)}")
         for gap in describe_gaps(since, pages, logged_since, doc):
             click.echo(gap, err=output != TEXT)
@@ -101,7 +101,10 @@ def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:
             f"there is no incident {id}: {known}; `hamgr incident --since 7d` lists them", Exit.NO_OBJECT
         )
     unasked = [one for one in found if not one.ordered]
+    if detailed := [one for one in unasked if one.id]:  # a line of the year's record has no ID
+        return detailed[-1]
     if unasked:
-        return unasked[-1]
+        text = "the details of the last unplanned incident were dropped; `hamgr incident --since 1y` lists it"
+        raise CommandError(text, Exit.NO_OBJECT)
     more = "; `hamgr incident --since 7d` lists drills and requested changes" if found else ""
     raise CommandError(f"no unplanned incident is recorded{more}", Exit.NO_OBJECT)

@@ -212,6 +212,11 @@ def describe_gaps(since: float, pages: Sequence[Page], logged_since: str | None,
             f"Outages until {day_and_time(text_of(pages[0].follows))[:19]} were dropped: hamgr keeps those of a year, "
             f"and at most {PAGE_LINES * MOST_PAGES:,}."
         )
+    if pages and pages[0].partial_until > since:
+        yield (
+            f"Outages before {day_and_time(text_of(pages[0].partial_until))[:19]} may be missing: an earlier version "
+            "of hamgr kept only the last few."
+        )
     if logged_since and logged_since > text_of(since) and not doc.has_only_workloads:
         yield f"Of the cluster file's resources, incidents before {day_and_time(logged_since)[:19]} were dropped."
 

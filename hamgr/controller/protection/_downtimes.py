@@ -9,6 +9,8 @@ from hamgr.api.downtimes import KEPT_S, MOST_PAGES, PAGE_LINES, Downtime, Page, 
 from hamgr.controller.parts import Parts
 from hamgr.masking import READ
 
+_SHORTEST_FULL_LOG = 200  # events; that of the light profile
+
 
 class Downtimes:
     """Used by the control thread alone. last: each workload's latest outage."""
@@ -23,12 +25,20 @@ class Downtimes:
         self.last = {line.workload: line for page in self._pages.values() for line in page.lines}
         if not self._pages:  # an earlier version has kept its outages only in the event log
             with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
-                for line in list_logged_downtimes(parts.recorder.inherited):
-                    self.add(line)
+                self._take_over_log()
+
+    def _take_over_log(self) -> None:
+        events = self._parts.recorder.inherited
+        lines = list(list_logged_downtimes(events))
+        if lines and len(events) >= _SHORTEST_FULL_LOG:
+            self._pages[1] = Page([], partial_until=round(self._parts.now(), 3))
+        for line in lines:
+            self.add(line)
 
     def add(self, line: Downtime) -> None:
         last = self.last.get(line.workload)
-        if last is not None and last.since == line.since:  # two lost nodes can end in the same outage
+        # Two lost nodes can end in the same outage.
+        if last is not None and (last.since, last.until, last.verdict) == (line.since, line.until, line.verdict):
             return
         line = replace(line, cause=READ.masked(line.cause))
         self.last = self.last | {line.workload: line}
@@ -37,7 +47,7 @@ class Downtimes:
         if len(page.lines) >= PAGE_LINES:
             number += 1
             page = Page([], follows=page.until)
-        self._pages[number] = Page([*page.lines, line], page.follows)
+        self._pages[number] = replace(page, lines=[*page.lines, line])
         self._stored.write(name_page(number), self._pages[number])
 
         for old in sorted(self._pages)[:-1]:

@@ -12,7 +12,9 @@ from hamgr.api.downtimes import MOST_PAGES, PAGE_LINES, Downtime, read_pages
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.cli import incident
+from hamgr.cli.exits import CommandError
 from hamgr.cli.published import PublishedStore
+from hamgr.kube.objects import DEPLOYMENT, POD
 from hamgr.store.eventlog import _key
 
 DAY = 86400
@@ -93,3 +95,49 @@ def test_outages_are_dropped_only_after_a_year(world, monkeypatch):
     assert 366 <= sum(len(page.lines) for page in read_pages(world.etcd.values)) <= 366 + PAGE_LINES
     assert "were dropped" not in list_incidents(world, monkeypatch, "1y")
     assert "were dropped" in list_incidents(world, monkeypatch, "2y")
+
+
+def test_a_line_gives_its_length_and_names_its_workload_once(world, monkeypatch):
+    interrupt(world, 1, 10)
+    del world.etcd.values[f"{DOWNTIMES}00000001"]
+    world.lead()
+    world.pass_time(1)
+    world.events.clear()
+    assert f"  {DB} was down: pod db-1 was restarted" in list_incidents(world, monkeypatch, "1y")
+    assert "over after 10.5 s" in list_incidents(world, monkeypatch, "1y", "-o", "html")
+
+
+@pytest.mark.parametrize("is_log_full", [False, True])
+def test_the_list_says_if_an_earlier_version_may_have_dropped_outages(world, monkeypatch, is_log_full):
+    interrupt(world, 1, 10)
+    del world.etcd.values[f"{DOWNTIMES}00000001"]
+    world.events[:0] = [world.events[0]] * 200 * is_log_full
+    world.lead()
+    interrupt(world, 2, 120)
+    assert ("may be missing" in list_incidents(world, monkeypatch, "1y")) == is_log_full
+    assert "may be missing" not in list_incidents(world, monkeypatch, "1m")
+
+
+def test_two_outages_that_begin_together_both_stay_unless_they_are_the_same(world):
+    for until in (110, 110, 400):  # as when two replicas are deleted in the same second
+        world.failovers._journal.downtimes.add(Downtime(DB, 100, until, True, False, "kept", ""))
+    world.time = 500
+    world.pass_time(1)
+    assert [line.until for page in read_pages(world.etcd.values) for line in page.lines] == [110, 400]
+
+
+def test_the_total_includes_an_outage_that_ends_with_a_scale_to_zero(world, monkeypatch):
+    world.run_server(is_ready=False, restarts=1)
+    world.pass_time(30)
+    world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
+    world.kube.remove(POD, "db-1")
+    world.pass_time(2)
+    assert list_incidents(world, monkeypatch, "1y").splitlines()[-1].split() == [DB, "1", "30.5", "s", "or", "more"]
+
+
+def test_incident_does_not_deny_an_outage_whose_details_were_dropped(world, monkeypatch):
+    interrupt(world, 1, 10)
+    world.events.clear()
+    list_incidents(world, monkeypatch, "1y")
+    with pytest.raises(CommandError, match="were dropped; `hamgr incident --since 1y` lists"):
+        CliRunner().invoke(incident.incident, catch_exceptions=False)
