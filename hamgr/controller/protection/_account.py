@@ -62,6 +62,12 @@ class ReleasedFields:
     writers = None  # the ledger has them
     is_missed = False  # the ledger's spans show that
 
+    def __post_init__(self: Any) -> None:
+        """Version 0.6 had a dataclass, so a subclass may call this."""
+        self.phase_since = self.began
+        self.reason_since = self.began
+        self.charged_until = self.began
+
     def take_released_arguments(self, by_position: Sequence[Any], by_name: Mapping[str, Any]) -> None:
         """Raises TypeError, like any call with a wrong argument."""
         if len(by_position) > len(self._ARGUMENTS) or by_name.keys() - set(self._ARGUMENTS):
