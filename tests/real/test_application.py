@@ -8,12 +8,13 @@ import sys
 import threading
 import time
 from collections import defaultdict
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pytest
 import sqlalchemy
 from fixtures.protected_campaign.cluster import CampaignCluster
+from fixtures.sick_nodes import filtering
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.api.incident import EndedSessions
@@ -22,6 +23,7 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, POD
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.protection.workloads import PROTECTED
+from hamgr.resetter.sessions import SECOND_LOSS_S
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -88,6 +90,22 @@ def ask(number):
         time.sleep(0.5)
 for number in range(10):
     threading.Thread(target=ask, args=(number,)).start()
+"""
+HOLDER = """
+import socket, sys, time
+from sqlalchemy import create_engine, text
+name, host, port = sys.argv[1:]
+pool = create_engine("mysql+pymysql://root:change-me@stock")
+reports, end = socket.socket(type=socket.SOCK_DGRAM), time.time() + 600
+while time.time() < end:
+    try:
+        link = pool.connect()
+        assert link.scalar(text("SELECT GET_LOCK('holder', 600)")) == 1
+        reports.sendto(f"{name} {socket.gethostname()}".encode(), (host, int(port)))
+        time.sleep(600)
+    except Exception as error:
+        print(error, flush=True)
+        time.sleep(0.5)
 """
 CREATE = "CREATE SCHEMA shop", "CREATE TABLE shop.orders (id CHAR(32) PRIMARY KEY)"
 
@@ -171,6 +189,14 @@ def list_system_pods(cluster, app):
     return cluster.sandbox.request("get", POD.collection("kube-system"), labelSelector=f"app={app}")["items"]
 
 
+def choose_nodes(cluster):
+    """Return the node to lose, and the attacher's."""
+    cluster.until(lambda: sum(map(is_ready, list_system_pods(cluster, "coredns"))) == 2)
+    (other,) = map(node_of, list_system_pods(cluster, "attacher"))
+    (doomed,) = cluster.list_others(other)
+    return doomed, other
+
+
 def set_up(cluster, doomed, other, inbox, values):
     cluster.place_workloads(
         doomed, [*make_database("mariadb"), make_client("shop", CLIENT, *inbox, 0), make_till(inbox)]
@@ -193,9 +219,7 @@ def set_up(cluster, doomed, other, inbox, values):
 
 
 def test_applications_write_again_after_the_crash_of_their_own_node_or_their_databases(cluster, tmp_path):
-    cluster.until(lambda: sum(map(is_ready, list_system_pods(cluster, "coredns"))) == 2)
-    (other,) = map(node_of, list_system_pods(cluster, "attacher"))
-    (doomed,) = cluster.list_others(other)
+    doomed, other = choose_nodes(cluster)
     with collecting_commits(cluster.sandbox.record.plan.host) as (inbox, commits):
         set_up(cluster, doomed, other, inbox, tmp_path / "values.yaml")
         writers = "shop", "report", "till"
@@ -236,3 +260,48 @@ def test_applications_write_again_after_the_crash_of_their_own_node_or_their_dat
     sold = query(cluster, "stock", "SELECT id FROM shop.orders")
     assert (commits["till"].keys() - sold, "uncommitted" in sold) == (set(), False)
     assert query(cluster, "stock", "SELECT sold - (SELECT COUNT(*) FROM shop.orders) FROM shop.items") == {0}
+
+
+@pytest.mark.long
+def test_an_idle_session_survives_a_short_cut_and_a_dead_kubelet_but_not_the_crash_of_its_node(cluster):
+    doomed, other = choose_nodes(cluster)
+
+    def read_sessions():
+        return next((each.sessions for each in read_incidents(cluster.read_published()) if each.sessions), None)
+
+    def find_lock_owner():
+        (owner,) = query(cluster, "stock", "SELECT IS_USED_LOCK('holder')")
+        return owner
+
+    with collecting_commits(cluster.sandbox.record.plan.host) as (inbox, commits):
+        holder = make_client("holder", HOLDER, *inbox)
+        database = make_database("stock")
+        holder["metadata"]["labels"] = database[-1]["metadata"]["labels"] = PROTECTED
+        cluster.place_workloads(doomed, [holder])
+        cluster.place_workloads(other, database)
+        cluster.find_user("data-stock")
+        cluster.install("--set=profile=light", "--set=resetConnections=true")
+        cluster.await_hamgr()
+        cluster.until(lambda: commits["holder"] and len(cluster.status().protected) == 2)
+        time.sleep(10)  # until the leader has heard both nodes
+        owner = find_lock_owner()
+
+        cluster.sandbox.partition(doomed)
+        time.sleep(4)
+        cluster.sandbox.heal(doomed)
+        time.sleep(12)
+        assert (find_lock_owner(), len(commits["holder"])) == (owner, 1)
+
+        # The node's own programs and hamgrd are cut off, but the holder still reaches the database.
+        stock = cluster.find_user("data-stock")["status"]["podIP"]
+        with ExitStack() as cuts:
+            cuts.enter_context(filtering(cluster, doomed, "drop", "input"))
+            cuts.enter_context(filtering(cluster, doomed, "drop", "output"))
+            cuts.enter_context(filtering(cluster, doomed, f"ct reply ip saddr != {stock} drop"))
+            cluster.until(read_sessions)
+            time.sleep(SECOND_LOSS_S + 15)
+            assert (read_sessions(), find_lock_owner()) == (EndedSessions(0, spared=1), owner)
+            cuts.pop_all()
+        cluster.sandbox.crash(doomed)
+        cluster.until(lambda: len(commits["holder"]) == 2)
+        cluster.until(lambda: read_sessions() == EndedSessions(1))
