@@ -30,7 +30,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.platform_pods import select_platform_pods
-from hamgr.kube.volumes import claims_of
+from hamgr.kube.volumes import claims_of, written_claims
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, group_pods, list_placements
 
@@ -133,7 +133,9 @@ class Catalog:
         """Return the pods in kube-system that hamgr is to replace. deployments: their names."""
         listed = select_platform_pods(self.cache.list(POD, NAMESPACE), deployments) if deployments else []
         dns = self.list_dns_pods() if with_dns else []
-        return [*dns, *(pod for pod in listed if pod not in dns)]
+        pods = [*dns, *(pod for pod in listed if pod not in dns)]
+        # They are deleted without a fence, so a pod that is only cut off would write beside its replacement.
+        return [pod for pod in pods if not written_claims(pod)]
 
     def list_diskless_pods(self, *, with_dns: bool, deployments: Collection[str] = ()) -> list[Obj]:
         """Return the pods that would be replaced without a fence if their node died."""

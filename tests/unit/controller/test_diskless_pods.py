@@ -290,6 +290,17 @@ def test_only_the_listed_deployments_of_kube_system_are_replaced_and_only_after_
     assert world.deleted == [("shop-1", 0), ("tke-eni-ipamd-n2", 0)]
 
 
+def test_a_listed_deployment_that_writes_to_a_claim_keeps_its_pod(world):
+    list_deployments(world, "registry")
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "images"}}]
+    containers = [{"name": "main", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]
+    add_platform_pod(world, "registry", "n2", volumes=volumes, containers=containers)
+    add_platform_pod(world, "registry", "n1")
+    world.crash("n2")
+    world.pass_time(12)
+    assert world.deleted == [("shop-1", 0)]
+
+
 @pytest.mark.parametrize("has_second_pod", [False, True])
 def test_the_last_pod_of_the_platform_stays_if_no_other_node_can_run_it(world, has_second_pod):
     list_deployments(world, "coredns")
