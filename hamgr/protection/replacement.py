@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from hamgr.api.status import Finding, some_of
 from hamgr.kube.fit import Destinations
 from hamgr.kube.nodes import condition
-from hamgr.kube.objects import Obj, controller_of, name_of, namespace_of
+from hamgr.kube.objects import Obj, controller_of, listed_in, name_of, namespace_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import node_of
 from hamgr.protection.servers import list_main_containers
@@ -68,10 +68,16 @@ def describe_failover_price(name: str, pods: Iterable[Obj]) -> str:
 
 
 def _measure_start_s(pod: Obj) -> float:
-    """Return the time from the start of its containers until they were ready, or 0 if that is unknown."""
+    """Return how long its init containers ran and its containers took to become ready, or 0 if that is unknown."""
     ready = condition(pod, "ContainersReady")  # unlike Ready, a node's silence does not change it
     starts = [each.running_since for each in list_main_containers(pod) if each.running_since]
     if ready.get("status") != "True" or not starts:
         return 0.0
     took_s = parse_time(ready.get("lastTransitionTime")) - max(starts)
-    return took_s if took_s <= _LONGEST_START_S else 0.0
+    if took_s > _LONGEST_START_S:
+        return 0.0
+    for status in listed_in(pod["status"], "initContainerStatuses"):
+        run = (status.get("state") or {}).get("terminated") or {}
+        if run.get("startedAt") and run.get("finishedAt"):
+            took_s += parse_time(run["finishedAt"]) - parse_time(run["startedAt"])
+    return took_s

@@ -83,3 +83,11 @@ def test_protect_names_the_wait_if_the_last_start_took_more_than_twenty_seconds(
     pod = make_pod("web") | {"status": {"conditions": [ready], "containerStatuses": [running]}}
     text = describe_failover_price("shop/deployment/web", [pod])
     assert (f"took {ready_after_s} s" in text and "`fencing.wait`" in text, bool(text)) == (is_told, is_told)
+
+
+def test_the_last_start_includes_the_init_containers_which_a_replacement_runs_again():
+    migration = {"name": "migrate", "state": {"terminated": {"startedAt": text_of(960), "finishedAt": text_of(1000)}}}
+    running = {"name": "main", "state": {"running": {"startedAt": text_of(1000)}}}
+    ready = {"type": "ContainersReady", "status": "True", "lastTransitionTime": text_of(1005)}
+    status = {"conditions": [ready], "initContainerStatuses": [migration], "containerStatuses": [running]}
+    assert "took 45 s" in describe_failover_price("shop/deployment/web", [make_pod("web") | {"status": status}])
