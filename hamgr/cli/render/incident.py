@@ -23,8 +23,8 @@ STEP_LABELS = {"ordered": "requested"}
 """The steps whose label differs from their code in JSON."""
 
 _END_SESSION = (
-    "To end such a session, find it by its client's address in SHOW PROCESSLIST or pg_stat_activity, and use KILL or "
-    "pg_terminate_backend (docs/clients.md)."
+    "To end such a session, find it in SHOW PROCESSLIST or pg_stat_activity, make sure that its client is dead, and "
+    "use KILL or pg_terminate_backend (docs/clients.md)."
 )
 _ROUNDING_S = 0.002
 _WAITED = {
@@ -150,15 +150,20 @@ def _describe_sessions(incident: Incident, doc: StatusDoc) -> Iterator[str]:
     if sessions is None:
         yield f"A client that died with {nodes} may still hold locks in a database. {_END_SESSION}"
         return
-    ended = f"{sessions.count or 'no'} session{'s' * (sessions.count > 1)}"
+    ended = f"{sessions.count or 'no'} database session{'s' * (sessions.count > 1)}"
     yield f"hamgr ended {ended} of deleted pods on {nodes}. A pod there that is not deleted yet keeps its locks."
-    gaps = [f"the server did not answer for {sessions.unanswered}"] if sessions.unanswered else []
     if sessions.spared:
-        gaps.append(f"the client of {sessions.spared} still worked")
+        spared = f"{sessions.spared} session{'s' * (sessions.spared > 1)}"
+        yield f"hamgr kept {spared} open, because the client was still active after the node was lost."
+    gaps = []
+    if sessions.unanswered:
+        unanswered = f"{sessions.unanswered} session{'s' * (sessions.unanswered > 1)}"
+        gaps.append(f"the database did not answer hamgr's probe of {unanswered}")
     if sessions.missed_nodes:
         gaps.append(f"no resetter ended sessions on {some_of(sessions.missed_nodes)}")
     if sessions.missed_pods:
-        gaps.append(f"{some_of(sessions.missed_pods)} shared its node's address")
+        pods = some_of(sessions.missed_pods)
+        gaps.append(f"{pods} used the host's network, so hamgr cannot tell which sessions to end")
     if gaps:
         yield f"Other sessions may still hold locks: {'; '.join(gaps)}. {_END_SESSION}"
 

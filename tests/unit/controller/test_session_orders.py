@@ -132,7 +132,7 @@ def test_a_client_on_the_hosts_network_is_not_ordered_and_the_incident_names_it(
     world.kube.remove(POD, "agent")
     assert list(world.lose_web().clients) == ["web"]
     world.report_sessions(Tally())
-    assert "may still hold locks: default/agent shared its node's address. To end" in world.describe_clients()
+    assert "locks: default/agent used the host's network, so hamgr cannot tell which" in world.describe_clients()
 
 
 def test_the_servers_are_the_protected_pods_and_hamgrs_own_on_the_other_nodes():
@@ -177,7 +177,7 @@ def test_the_incident_counts_the_ended_sessions_also_long_after_the_loss():
     world.kube.change(POD, "web", metadata=TERMINATING)
     world.run_for()
     world.report_sessions(Tally(7, 0, 1000.0, 1000.0))
-    assert world.describe_clients().startswith("hamgr ended 7 sessions of deleted pods on n3.")
+    assert world.describe_clients().startswith("hamgr ended 7 database sessions of deleted pods on n3.")
     assert "may still hold" not in world.describe_clients()
 
 
@@ -187,7 +187,17 @@ def test_the_incident_says_which_sessions_remain():
     world.run_for(4)
     assert "may still hold locks: no resetter ended sessions on n2." in world.describe_clients()
     world.report_sessions(Tally(0, 1, spared=2))
-    assert "locks: the server did not answer for 1; the client of 2 still worked." in world.describe_clients()
+    text = world.describe_clients()
+    assert "may still hold locks: the database did not answer hamgr's probe of 1 session." in text
+    assert "hamgr kept 2 sessions open, because the client was still active after the node was lost." in text
+
+
+def test_the_incident_does_not_advise_ending_the_sessions_of_a_client_that_still_works():
+    world = World()
+    world.lose_web()
+    world.report_sessions(Tally(spared=1))
+    assert "hamgr kept 1 session open" in world.describe_clients()
+    assert "KILL" not in world.describe_clients()
 
 
 def test_without_the_resetter_the_incident_says_how_to_end_a_dead_clients_session():
