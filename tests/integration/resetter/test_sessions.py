@@ -1,7 +1,12 @@
 """Sessions of a lost client, against the real kernel. Every packet stays in namespaces that the test has made."""
 
+import shutil
+import signal
+import subprocess
 import time
 from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 from fixtures.node_network import (
@@ -15,11 +20,14 @@ from fixtures.node_network import (
     assert_reset,
     assert_works,
 )
+from fixtures.postgres import connect_postgres
+from fixtures.waiting import wait_until
 
 from hamgr.api.resets import SessionOrder, Tally
 from hamgr.resetter.sessions import SECOND_LOSS_S, SessionEnder
 
 pytestmark = pytest.mark.root
+POSTGRES_BIN = max((each.parent for each in Path("/usr/lib/postgresql").glob("*/bin/initdb")), default=None)
 FAMILIES = pytest.mark.parametrize("addresses", [IPV4, IPV6], ids=["IPv4", "IPv6"])
 # The namespace `outside` is the pod on the lost node. The database has the address that other tests call `lost`.
 ORDER = SessionOrder("n2", {"uid": ("10.3.0.2", "fd03::2")}, {IPV4.lost: (), IPV6.lost: ()}, 0.0, "")
@@ -200,3 +208,37 @@ def test_a_server_that_cannot_be_reached_is_counted_once_and_tried_again(network
     assert [leader.order(), leader.order()] == [(0, 1, 0)] * 2
     network.restore()
     assert leader.order() == (1, 0, 0)
+
+
+def start_postgres(network):
+    """Run it in place of the fixture's listener, until the network is closed."""
+    folder = network.enter_context(TemporaryDirectory())
+    shutil.chown(folder, "nobody")
+    as_nobody = {"user": "nobody", "cwd": folder}
+    initdb = [POSTGRES_BIN / "initdb", "--username=postgres", "--no-sync", "--no-locale", "--wal-segsize=1", "data"]
+    subprocess.run(initdb, check=True, capture_output=True, **as_nobody)
+    Path(folder, "data/pg_hba.conf").write_text("host all all all trust\n")
+    network.stop_listening(PORT)
+    command = [POSTGRES_BIN / "postgres", "-D", "data", "-h", "*", "-p", str(PORT), "-k", ""]
+    server = network.enter_context(network.server.call(subprocess.Popen, command, **as_nobody))
+    network.callback(server.send_signal, signal.SIGQUIT)
+    is_ready = [POSTGRES_BIN / "pg_isready", "--host=127.0.0.1", f"--port={PORT}"]
+    wait_until(lambda: network.server.call(subprocess.call, is_ready) == 0)
+
+
+@pytest.mark.skipif(POSTGRES_BIN is None, reason="needs PostgreSQL")
+def test_postgres_rolls_back_and_frees_the_locks_of_a_dead_pod_but_not_of_a_working_one(network, leader):
+    start_postgres(network)
+    service = IPV4.cluster_ip, SERVICE_PORT
+    replacement = network.pod.call(network.enter_context, connect_postgres(service))
+    lost = network.outside.call(network.enter_context, connect_postgres(service))
+    replacement("CREATE TABLE stock AS SELECT 1 AS amount")
+    lost("BEGIN; SELECT pg_advisory_lock(7); UPDATE stock SET amount = 2")
+    assert leader.order() == (0, 0, 1)
+    assert replacement("SELECT pg_try_advisory_lock(7)") == ["f"]
+    assert replacement("SELECT amount FROM stock FOR UPDATE SKIP LOCKED") == []
+
+    cut_off(network)
+    assert leader.order(after_s=2 * SECOND_LOSS_S) == (1, 0, 0)
+    replacement("SELECT pg_advisory_lock(7)")
+    assert replacement("SELECT amount FROM stock FOR UPDATE") == ["1"]
