@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from hamgr.api._bounds import LAST_TIME
 from hamgr.api.incident import text_of
-from hamgr.controller.protection._spans import Span, has_outage
+from hamgr.controller.protection._spans import Seen, Span, has_outage, measure_outage
 from hamgr.controller.protection._writers import Writer, read_creation
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, name_of, uid_of
@@ -53,6 +53,7 @@ class Ledger:
     settled: the last pods that have left `writers`. The watch cache remembers them, but not the proof of their end.
     overlapped_at: when two servers last ran on the claim together.
     pruned_at: when the present outage last had so many writers that the ended ones were forgotten; else 0.
+    recovered_at: when the last outage ended, as it was reported; else 0.
     """
 
     run: Run | None = None
@@ -62,14 +63,22 @@ class Ledger:
     settled: list[str] = field(default_factory=list)
     overlapped_at: float | None = None
     pruned_at: int = 0
+    recovered_at: float = 0.0
 
     def __post_init__(self) -> None:
-        if not 0 <= (self.overlapped_at or 0.0) < LAST_TIME:
-            raise ValueError("its time is not seconds since the epoch")
+        if not all(0 <= at < LAST_TIME for at in (self.overlapped_at or 0.0, self.recovered_at)):
+            raise ValueError("its times are not seconds since the epoch")
 
     @property
     def is_in_outage(self) -> bool:
         return has_outage(self.spans)
+
+    def close_outage(self) -> None:
+        """Keep only what the next outage needs. The spans of one that was dropped without an end say nothing."""
+        self.recovered_at = measure_outage([self.spans]).until or self.recovered_at
+        self.spans = [each for each in self.spans[-1:] if each.seen is not Seen.DOWN]
+        self.interrupted = ""
+        self.pruned_at = 0
 
     def list_other_writers(self) -> list[Writer]:
         """Return the writers besides the last server. Normally there are none."""

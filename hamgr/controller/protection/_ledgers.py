@@ -221,9 +221,7 @@ class Ledgers:
                 self._prune_writers(name, claim, ledger)
                 continue
             if ledger.is_in_outage:
-                ledger.spans = [each for each in ledger.spans[-1:] if each.seen is not Seen.DOWN]
-                ledger.interrupted = ""
-                ledger.pruned_at = 0
+                ledger.close_outage()
             if workload is not None and claim:
                 self._note_users(workload, ledger, [pod for pod in workload.pods if claim in claims_of(pod)])
             self._update_writers(namespace, ledger)

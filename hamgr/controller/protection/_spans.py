@@ -113,6 +113,14 @@ def measure_outage(claims: Sequence[Sequence[Span]]) -> Bounds:
     return Bounds(certain.since, certain.by, down_until)
 
 
+def begin_after(bounds: Bounds, recovered_at: float) -> Bounds:
+    """Return bounds that count no time of the last outage again. A node's or a pod's last sign can be that old."""
+    if bounds.since >= recovered_at:
+        return bounds
+    until = None if bounds.until is None else max(bounds.until, recovered_at)
+    return bounds._replace(since=recovered_at, since_by="its last outage ended", until=until)
+
+
 def _split(spans: Sequence[Span]) -> tuple[list[Span], list[Span]]:
     """Return the spans before the first that is down, and all others."""
     first = [span.seen for span in spans].index(Seen.DOWN)

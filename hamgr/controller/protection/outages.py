@@ -113,7 +113,9 @@ class Outages:
 
     def measure(self, failover: Failover) -> Bounds:
         """For a failover that is down, or has just ended."""
-        return _spans.measure_outage([ledger.spans for ledger in self._list_ledgers(failover)])
+        ledgers = self._list_ledgers(failover)
+        bounds = _spans.measure_outage([ledger.spans for ledger in ledgers])
+        return _spans.begin_after(bounds, min(ledger.recovered_at for ledger in ledgers))
 
     def is_in_doubt(self, failover: Failover) -> bool:
         """Return whether it has had Ready pods for a while, of which hamgr cannot tell whether they serve."""

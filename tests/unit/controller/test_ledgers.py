@@ -144,6 +144,24 @@ def test_a_held_outage_counts_until_its_node_is_back_although_the_last_dial_has_
     assert (outage.served, 26 <= outage.took_s <= 31) == (False, True)
 
 
+def test_the_restart_after_a_quick_reboot_does_not_count_the_time_of_the_crash_again(world):
+    world.refusals["n3"] = "maintenance"
+    failure = Unanswered(3306, world.time, False, answered_at=world.time - 12)
+    world.sightings.unanswered = {world.find_uid(): failure}
+    world.crash("n3")
+    world.pass_time(13)
+    world.silent.clear()
+    world.join("n3")
+    world.pass_time(1)
+    world.run_server(is_ready=False, restarts=1)
+    world.pass_time(2)
+    world.sightings.unanswered = {}
+    world.run_server(restarts=1)
+    world.pass_time(1)
+    first, second = sorted((each for one in world.list_incidents() for each in one.outages), key=lambda e: e.until)
+    assert second.since == first.until
+
+
 def test_an_idle_workload_causes_no_write_whoever_leads(world):
     before = {key: value for key, value in world.etcd.values.items() if key.startswith("state/ledgers/")}
     world.lead()
