@@ -33,7 +33,14 @@ class Store:
             nodes=(NodeStatus("n1"),),
             resources=(ResourceStatus("db"),),
             revision=7,
-            protected=(WorkloadStatus("default/deployment/shop", failover=FailoverStatus("fencing", since=AT)),),
+            protected=(
+                WorkloadStatus(
+                    "default/deployment/shop",
+                    failover=FailoverStatus("fencing", since=AT),
+                    last_outage_s=24.5,
+                    last_outage_ended=AT,
+                ),
+            ),
         )
         return SimpleNamespace(value=as_dict(document.with_findings((Finding("maintenance", "on"),))))
 
@@ -83,6 +90,7 @@ def test_what_a_leader_records_is_measured() -> None:
     assert found["hamgr_kube_request_duration_seconds_count"] == {("GET",): 1.0}
     assert found["hamgr_refused_writes_total"] == {("etcd",): 1.0, ("kubernetes",): 0.0}
     assert found["hamgr_config_revision"][()] == 7.0
+    assert found["hamgr_protected_last_outage_seconds"] == {("default/deployment/shop",): 24.5}
     assert found["hamgr_alerts_total"] == {("mail", "delivered"): 2.0}
 
 
