@@ -27,6 +27,7 @@ class FenceGuard:
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._observations = parts.observations
+        self._awaited = parts.awaited
         self._now = parts.now
         self._store = store
         self._cache = cache
@@ -69,10 +70,17 @@ class FenceGuard:
 
         Their verdicts come a heartbeat apart, or after a wait of their own. The first one alone would pass the guard.
         """
-        measure_silence_s = self._observations.measure_silence_s
-        least_s = max(measure_silence_s(node) - _TOGETHER_S, _TOGETHER_S)
+        observations = self._observations
+        least_s = max(observations.measure_silence_s(node) - _TOGETHER_S, _TOGETHER_S)
         members = (name for name in self._cluster.nodes if self._cluster_state.membership(name) in UP)
-        return {name for name in members if measure_silence_s(name) >= least_s}
+        silent = set()
+        for name in members:
+            silence_s = observations.measure_silence_s(name)
+            if not observations.is_heard(name):  # without hamgrd, only its kubelet shows the silence
+                silence_s = max(silence_s, observations.measure_kubelet_silence_s(name))
+            if silence_s >= least_s or name in self._awaited or observations.late_s(name) is not None:
+                silent.add(name)
+        return silent
 
     def report_limit(self, past: Iterable[FenceRecord]) -> Iterator[Finding]:
         """Warn while `max-fences` would hold back the fence of a node that crashed now."""
