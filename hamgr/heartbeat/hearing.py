@@ -124,6 +124,10 @@ class Hearing:
             self._looked = now
             self._reported = self._collect_reports()
 
+    @property
+    def listening_since(self) -> float:
+        return self._listening_since
+
     def next_beat(self) -> Heartbeat:
         """What is to be sent now."""
         with self._lock:

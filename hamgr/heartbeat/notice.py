@@ -161,6 +161,10 @@ class Notice:
         at = self._hearing.lived_at(node)
         return None if at is None else self._clock() - at
 
+    def measure_listening_s(self) -> float:
+        """Return for how long this member has listened without a pause."""
+        return self._clock() - self._hearing.listening_since
+
     def measure_silence_s(self, node: str) -> float:
         """Return for how long this member, or a distant member's peers, have listened in vain."""
         return self._hearing.silent_s(node) or 0.0

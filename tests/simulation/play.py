@@ -81,8 +81,10 @@ class SimulatedPlay(Play):
 
     def _has_node_stayed_healthy(self):
         """`audit_blows` judges the fence of a node that looked partitioned."""
-        is_isolated = any(was_isolated(each, self._schedule) for each in self.witness.blows)
-        return super()._has_node_stayed_healthy() and not is_isolated
+        return super()._has_node_stayed_healthy() and not self._has_fenced_isolated_node()
+
+    def _has_fenced_isolated_node(self):
+        return any(was_isolated(each, self._schedule) for each in self.witness.blows)
 
     def _audit_against_witness(self, workload, gap, acts, incidents):
         return self._audit_reports(workload, incidents)
@@ -93,5 +95,5 @@ class SimulatedPlay(Play):
         for each in workload.downtimes:
             self._note(f"no server of {workload.name} works for {each.ended - each.began:.1f} s", each.began)
         yield from reports.audit_outages([outage for each in incidents for outage in each.outages])
-        yield from reports.audit_statuses()
+        yield from reports.audit_statuses(self._has_fenced_isolated_node())
         yield from reports.audit_all_clears(self.witness.alerts)

@@ -153,7 +153,8 @@ class Reports:
             return at - each.began - self._measure_blind_s(Gap(each.began, at)) - self._unseen_s
         return 0.0
 
-    def audit_statuses(self):
+    def audit_statuses(self, is_isolated):
+        """is_isolated: a node looked partitioned to hamgr, so that it could not know that a server there worked."""
         for at, status in self._statuses:
             if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
                 continue
@@ -162,7 +163,8 @@ class Reports:
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return
             before = Gap(at + _EDGE_S - _RETURN_S, at + _EDGE_S)  # an outage that has just begun is no false report
-            if said.is_down and self._measure_served_s(before) > _RETURN_S - 0.2 and not self._measure_blind_s(before):
+            could_know = not (is_isolated or self._measure_blind_s(before))
+            if said.is_down and self._measure_served_s(before) > _RETURN_S - 0.2 and could_know:
                 yield f"{FALSE_DOWN}: at {at - self._began:.1f} s, {self._name} had served for {_RETURN_S:g} s"
                 return
 

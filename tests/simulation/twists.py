@@ -121,6 +121,8 @@ class SimulatedTwists(Twists):
         workload.actions.append(Action(time.time(), time.time(), "start a second pod"))
         time.sleep(for_s)
         self._cluster.request("delete", DEPLOYMENT.path(rival["metadata"]["name"], "default"))
+        selector = f"--selector=app={rival['metadata']['name']}"
+        self._cluster.kubectl("delete", "pods", selector, "--wait=false", "--force")  # its node may be dead
         workload.actions.append(Action(time.time(), time.time(), "remove the second pod"))
 
     def _cordon_other_nodes(self, chance):

@@ -230,6 +230,10 @@ class NodeObservations:
         beat_s = None if self._notice is None else self._notice.lived_s_ago(node)
         gone_s, ttl_s = self.lost_for_s(node), self._ttl_s.get(node, _USUAL_TTL_S)
         by_member_s = inf if gone_s is None else gone_s + 1.5 * ttl_s + _EXPIRY_S
+        # After a pause of this daemon, a renewal or an expiry is seen long after it has happened.
+        listened_s = inf if self._notice is None else self._notice.measure_listening_s()
+        if beat_s is not None and listened_s < min(beat_s, sign_s + _LATE_S):
+            return beat_s
         if beat_s is None or beat_s > sign_s + _LATE_S:
             return min(sign_s + _LATE_S, by_member_s if node in self._gone_since else inf)
         if gone_s is not None and beat_s < (gone_s + ttl_s / 2 if node in self._gone_since else _EXPIRY_S):

@@ -50,6 +50,7 @@ class Outages:
         self._ledgers = watch.ledgers
         self._beginnings = Beginnings(parts, catalog, watch)
         self._leads_since = parts.now()
+        self._last_leader_watched_until = self._ledgers.watched_until
 
     def record_interruption(self, failover: Failover, found: Interruption) -> None:
         """Record an outage on a live node, with the history of its pod."""
@@ -195,6 +196,8 @@ class Outages:
         self, failover: Failover, workload: Workload, cause: str, start: OutageStart | None, data: Mapping[str, Any]
     ) -> None:
         failover.account.cause = cause
+        if start is not None and self._parts.observations.list_never_heard([failover.source]):
+            start = start._replace(is_bound=False)  # the node may have died before this hamgrd started
         self._open_ledgers(failover, workload, start)
         self._beginnings.note_node_loss(failover)
         signs = {} if start is None else {"since": start.at, "since_by": start.by, "bound": start.is_bound}
@@ -228,7 +231,8 @@ class Outages:
         if workload is None:
             return
 
-        self._note_time_without_leader(failover, workload, max(account.watched_until, self._ledgers.watched_until))
+        watched_until = max(account.watched_until, self._last_leader_watched_until)
+        self._note_time_without_leader(failover, workload, watched_until)
         for pod in workload.pods:
             if uid_of(pod) != failover.old_pod[1]:
                 continue

@@ -211,7 +211,8 @@ class ServiceWatch:
         in_use = {claim for pod in workload.list_server_pods() if not is_terminating(pod) for claim in claims_of(pod)}
         if not workload.template:  # the label is on a claim, so only its pods tell whether it is wanted
             known = (*workload.pods, *self.get_last_servers(workload.id).values())
-            return claims if in_use or any(map(self._is_replaced, known)) else set()
+            is_wanted = in_use or any(map(self._is_replaced, known)) or self._has_template_with(workload, claims)
+            return claims if is_wanted else set()
         if not workload.replicas or is_terminating(workload.obj):
             return set()
         if workload.is_diskless(self._catalog.cache):
@@ -223,6 +224,11 @@ class ServiceWatch:
             for number in range(first, first + workload.replicas):
                 wanted.update(claims_of_set(name_of(workload.obj), spec, number).values())
         return claims & wanted
+
+    def _has_template_with(self, workload: Workload, claims: set[str]) -> bool:
+        """Return whether a controller wants a pod with one of the claims, though none of its pods is known."""
+        specs = (obj["spec"] for _, obj in self._catalog.list_claim_users(workload.obj["metadata"]["namespace"]))
+        return any(spec.get("replicas", 1) and claims.intersection(claims_of(spec["template"])) for spec in specs)
 
     def _is_replaced(self, pod: Obj) -> bool:
         """Return whether a controller creates another pod when this one is deleted."""

@@ -322,7 +322,7 @@ def test_an_entry_that_cannot_be_read_is_the_same_to_a_watch_as_to_a_new_leader(
 
 @pytest.mark.parametrize(("beat_s", "served_s"), [(7.0, 7.0), (0.2, 10.5)], ids=["crashed", "deaf"])
 def test_heartbeats_that_outlive_the_lease_do_not_show_that_the_node_served(beat_s: float, served_s: float) -> None:
-    now, notice = [100.0], SimpleNamespace(lived_s_ago=lambda _node: beat_s)
+    now, notice = [100.0], SimpleNamespace(lived_s_ago=lambda _node: beat_s, measure_listening_s=lambda: 100.0)
     observations = NodeObservations(NOBODY, None, None, lambda: now[0], notice=notice)  # type: ignore[arg-type]
     observations.note([Change("members/n1", Entry({"node": "n1", "boot_id": "b", "ttl_s": 5}, 2, 2))])
     observations.note([Change("members/n1", None)])
