@@ -111,13 +111,14 @@ class NodeObservations:
                 if change.entry.lease:
                     self.members.setdefault(node, unknown_member(node))
                 continue
+            if (self.lost_for_s(node) or 0.0) > _EXPIRY_S:  # its key may have gone before this leader came
+                self._rejoined_at[node] = self._clock()
             self.members[node] = info
             before = self._last_boot.get(node, info.boot_id)
             if before != info.boot_id:
                 self._ended_boots.setdefault(node, set()).add(before)
             self._last_boot[node] = info.boot_id
-            if self._gone_since.pop(node, None) is not None:
-                self._rejoined_at[node] = self._clock()
+            self._gone_since.pop(node, None)
             if info.leaving:
                 self._goodbyes.add(node)
             else:

@@ -338,3 +338,17 @@ def test_heartbeats_do_not_measure_the_silence_of_a_node_that_has_outlived_its_h
     notice.measure_host_silence_s = lambda _node: float("inf")
     observations = NodeObservations(NOBODY, cache, None, kubelets=kubelets, notice=notice)
     assert observations.measure_silence_s("n1") == silence_s
+
+
+def test_a_node_that_was_gone_before_this_leader_came_gets_time_to_renew_its_lease():
+    now = [100.0]
+    node = {"metadata": {"name": "n1"}, "status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}
+    cache = SimpleNamespace(get=lambda _kind, _name: node, seen_for_s=lambda _kind: 1000.0)
+    observations = NodeObservations(NOBODY, cache, SimpleNamespace(age_s=lambda _node: 60.0), lambda: now[0])
+    now[0] += 35
+
+    observations.note([Change("members/n1", Entry({"node": "n1", "boot_id": "b", "ttl_s": 5}, 2, 2))])
+    assert observations.host("n1").kubelet == ""
+
+    now[0] += 20
+    assert "has not reported to Kubernetes" in observations.host("n1").kubelet
