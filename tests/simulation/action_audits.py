@@ -252,6 +252,7 @@ class ActionAudits:
     def _list_members(self, at):
         """A node that was deleted is no sign of a broken network."""
         deleted = {name_of(event.old) for event in self._api.history[NODES] if event.new is None}
+        deleted -= {name_of(node) for node in self._api.storage.items(NODES)}  # its kubelet has registered it again
         joined = (name for name, machine in self._world.machines.items() if machine.silences[0][0] < at)
         return [name for name in joined if name not in deleted]
 

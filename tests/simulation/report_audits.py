@@ -117,7 +117,7 @@ class Reports:
         missing_s = 0.0
         for said in self._list_said_down():
             both = Gap(max(said.began, downtime.began), min(said.ended, downtime.ended))
-            if both.took_s > 0:
+            if both.took_s > 0 and said.began >= downtime.began:  # an older status tells of the outage before
                 said_s += both.took_s
                 missing_s += both.took_s - sum(_overlap_s(both, span) for span in spans)
         if missing_s > _PUBLISHED_S:
