@@ -11,4 +11,4 @@ returns: during the detach
 is_crowded: true
 is_cloud: true
 twists:
-- cut off most nodes 0.1 s after the fault
+- cut off most nodes 0.3 s after the fault
