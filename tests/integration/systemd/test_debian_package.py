@@ -11,12 +11,13 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-import hamgr._version
 import pytest
 import yaml
 from fixtures.etcd import EtcdServer, require_etcd
 from fixtures.systemd_container import CHECKOUT, Container, require_container
 from fixtures.waiting import wait_until
+
+import hamgr._version
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(1500)]
 
