@@ -11,4 +11,4 @@ returns: after a pause
 twists:
 - replace the leader 0.1 s after the detach
 - kill the leader 4.2 s after the detach
-- replace the leader 1.0 s after the start
+- replace the leader 1.2 s after the start
