@@ -121,7 +121,7 @@ def list_pods(kube: Kube, obj: Obj, namespace: str) -> list[Obj]:
 
 def _delete_crashing_pods(kube: Kube, workload: Workload) -> None:
     """A StatefulSet's rollout waits for each old pod to be Ready. The deletion is graceful, so no two servers run."""
-    if not _has_seen_template(workload.obj):  # until then, the next pod would get the old template
+    if not has_seen_template(workload.obj):  # until then, the next pod would get the old template
         return
     revision = workload.obj["status"].get("updateRevision")
     for pod in workload.pods:
@@ -142,7 +142,7 @@ def _is_answering(status: StatusDoc, workload: Workload) -> bool:
     return serving.issuperset(map(name_of, workload.pods)) and not is_starting(status, workload.id)
 
 
-def _has_seen_template(obj: Obj) -> bool:
+def has_seen_template(obj: Obj) -> bool:
     return bool((obj.get("status") or {}).get("observedGeneration", 0) >= obj["metadata"].get("generation", 0))
 
 
@@ -150,4 +150,4 @@ def _is_rolled_out(obj: Obj) -> bool:
     """Return whether all pods have the present template and are ready."""
     status, wanted = obj.get("status") or {}, obj["spec"].get("replicas", 1)
     counts = (status.get(key, 0) for key in ("replicas", "updatedReplicas", "readyReplicas"))
-    return _has_seen_template(obj) and all(count == wanted for count in counts)
+    return has_seen_template(obj) and all(count == wanted for count in counts)

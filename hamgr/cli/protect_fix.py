@@ -15,6 +15,7 @@ from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
 from hamgr.cli._restart_wait import (
     await_new_pods,
     explain_restart_risk,
+    has_seen_template,
     is_port_still_closed,
     is_start_killed,
     is_starting,
@@ -278,7 +279,7 @@ class Fix:
             return "its updateStrategy would keep pods on the old template"
         if self._needs_strategy and self._replicas > 1:
             return f"the strategy Recreate would stop its {self._replicas} pods together"
-        is_seen = status.get("observedGeneration", 0) >= self.obj["metadata"].get("generation", 0)
+        is_seen = has_seen_template(self.obj)
         if not is_seen or any(status.get(key, 0) != self._replicas for key in ("replicas", "updatedReplicas")):
             return "a rollout is under way, so wait for that first"
         if not self.pods and status.get("readyReplicas", 0) != self._replicas:
