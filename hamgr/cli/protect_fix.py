@@ -252,7 +252,8 @@ class Fix:
 
     def _explain_data_risk(self) -> str:
         """A doubt about the data directory ends no failover, but it does forbid a restart that nobody needs."""
-        for pod in self.pods:
+        unseen = [self._workload.template] if self._replicas else []  # the user may lack the right to list pods
+        for pod in self.pods or unseen:
             found = self._workload.read_disks(pod, self.get_config_map).find_unkept_data()
             if found is None:
                 continue

@@ -18,6 +18,8 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import Finding
 from hamgr.cli import _old_probe_files, _restart_wait, protect
+from hamgr.cli.exits import CommandError
+from hamgr.cli.protect_fix import Fix
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import RECREATE
 from hamgr.protection.advice import advise
@@ -375,3 +377,15 @@ def test_each_of_the_doctors_own_patches_also_sets_recreate(world):
 )
 def test_the_summary_names_the_strategy_unless_it_was_set_without_the_patch(world, flags, begins):
     assert f"\n{begins}" in run_protect(world, "--yes", *flags)[0].output
+
+
+def test_a_user_who_may_not_list_pods_gets_no_restart_of_a_database_without_a_claim():
+    container = {"name": "db", "image": "mariadb:11.4", "readinessProbe": {"initialDelaySeconds": 60}}
+    obj = {
+        "metadata": {"name": "db", "namespace": "default"},
+        "spec": {"replicas": 1, "template": {"spec": {"containers": [container]}}},
+        "status": {"replicas": 1, "updatedReplicas": 1, "readyReplicas": 1},
+    }
+
+    with pytest.raises(CommandError, match="a restart can erase the database"):
+        Fix("default/deployment/db", DEPLOYMENT, obj, pods=()).check(is_dry_run=False)
