@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import replace
+from datetime import datetime
 
+from hamgr.api.status import StatusDoc
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.local_agents import is_local
@@ -19,6 +21,10 @@ from hamgr.fencer.records import FenceRecord
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, Obj, instance_of, is_terminating, labels_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
+from hamgr.store.values import Json
+
+ORDER_LIFETIME_S = 120.0
+"""For how long an order waits for a leader."""
 
 
 def forget_results(state: NodeState) -> NodeState:
@@ -77,6 +83,27 @@ def withdraw_orders(overrides: Overrides) -> Overrides:
         if name == f"switchover-{entry.resource}" or (signature is not None and signature.once):
             kept = kept.without(name)
     return kept
+
+
+def list_pending_restarts(records: Records) -> list[str]:
+    """Return a name for each restart that was ordered and is still to be carried out."""
+    entries = (entry for state in records.member_states for entry in state.resources if history.is_active(entry))
+    return [f"restart of {entry.id}" for entry in entries if history.was_made_outdated(entry)]
+
+
+def is_status_recent(status: Json, now: float) -> bool:
+    """Return whether the stored status shows that a leader has worked within the lifetime of an order."""
+    try:
+        doc = StatusDoc.from_value(status)
+        return now - datetime.fromisoformat(doc.updated_at).timestamp() <= ORDER_LIFETIME_S + doc.refresh_s
+    except ValueError:
+        return False
+
+
+def is_request_expired(request: Json, now: float) -> bool:
+    """Its lease cannot tell: a restore gives every lease its full time again."""
+    sent_at = request.get("at") if isinstance(request, dict) else None
+    return isinstance(sent_at, int | float) and now - sent_at > ORDER_LIFETIME_S
 
 
 def find_unrecorded_primary(records: Records, pods: Iterable[Obj]) -> str:

@@ -1,7 +1,11 @@
-"""What a new leader does before it believes the store: it finds out whether that was restored, and repairs it if so."""
+"""What a new leader does before it believes the store: it finds out whether that was restored, and repairs it if so.
+
+Not every restore can be detected, so it also drops the orders that no leader has worked on for minutes.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 
@@ -17,11 +21,15 @@ from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.profile_choice import fetch_secret
 from hamgr.cluster.restored_keys import distrust_record
 from hamgr.cluster.restored_records import (
+    ORDER_LIFETIME_S,
     choose_membership,
     find_unrecorded_primary,
     forget_definitions,
     forget_results,
     has_rejoined,
+    is_request_expired,
+    is_status_recent,
+    list_pending_restarts,
     withdraw_orders,
 )
 from hamgr.cluster.state import NODES, OUTAGES, SERVERS, SETS, STATE, UNCONFIRMED, ClusterState, WriteQueue
@@ -45,6 +53,7 @@ from hamgr.store.values import Json, Snapshot
 
 _ASK_S = 1.0  # without an answer the term begins anyway, and asks again before it changes anything in Kubernetes
 _REFUSAL = "hamgr's store was restored from a backup, so this request was not carried out: run the command again"
+_EXPIRED = f"this request has waited for a leader for more than {ORDER_LIFETIME_S:g} s: run the command again"
 
 log = structlog.get_logger(__name__)
 
@@ -73,19 +82,40 @@ class RestoreCheck:
         state.load(snapshot)
         if self.generations.is_store_behind:
             self._repair(snapshot, state, writes)
-        elif instance := find_unrecorded_primary(state.records, self._list_pods()):
-            # A restore that the Lease does not show: it was deleted, or an earlier release has led.
-            for node, membership in state.memberships.items():
-                if membership in UP:
-                    state.update(node, forget_results)
+            return self._store.read(STATE)
+        # The Lease shows no restore if it was deleted or restored too, or if an earlier release has led.
+        instance = find_unrecorded_primary(state.records, self._list_pods())
+        self._refuse_requests(_EXPIRED, lambda request: is_request_expired(request, self._deps.now()))
+        has_expired = self._expire_orders(state, writes)
+        if instance:
+            _probe_again(state)
             text = f"{instance} has the writers, but the store names another primary: all resources are probed"
             self._save(writes, "records_outdated", text)
-        else:
-            return snapshot
-        return self._store.read(STATE)
+        return self._store.read(STATE) if instance or has_expired else snapshot
+
+    def _expire_orders(self, state: ClusterState, writes: WriteQueue) -> bool:
+        """Withdraw the pending orders unless a leader has worked lately. Return whether any were withdrawn.
+
+        An order's own age says nothing: a reseed may take hours, and must survive a change of leader.
+        """
+        kept = withdraw_orders(state.overrides)
+        orders = [*state.overrides.beyond(kept), *list_pending_restarts(state.records)]
+        if not orders:
+            return False
+        status = self._store.get("status")
+        if status is not None and is_status_recent(status.value, self._deps.now()):
+            return False
+        state.set_overrides(kept)
+        _probe_again(state)
+        text = (
+            f"hamgr was stopped for minutes, or its store was restored, so these orders have expired: "
+            f"{', '.join(orders)}. Repeat those that you still want. All resources are probed"
+        )
+        self._save(writes, "orders_expired", text)
+        return True
 
     def _repair(self, snapshot: Snapshot, state: ClusterState, writes: WriteQueue) -> None:
-        self._refuse_requests()
+        self._refuse_requests(_REFUSAL, lambda _request: True)
         self._end_orders(snapshot, writes)
         self._reset_nodes(state)
         text = "hamgr's store was restored from a backup: all resources are probed, and its unfinished fences are ended"
@@ -94,13 +124,17 @@ class RestoreCheck:
         self._save(writes, "store_restored", text)
         self.generations.confirm_repair(state.overrides.to_json())
 
-    def _refuse_requests(self) -> None:
+    def _refuse_requests(self, why: str, is_doubtful: Callable[[Json], bool]) -> None:
         """They may have been carried out already. A cleanup only probes, and scripts run it right after a restore."""
         waiting = self._store.read(REQUESTS)
-        orders = {key: entry for key, entry in waiting.entries.items() if not _is_cleanup(entry.value)}
+        orders = {
+            key: entry
+            for key, entry in waiting.entries.items()
+            if is_doubtful(entry.value) and not _is_cleanup(entry.value)
+        }
         requests = RequestQueue(self._store, self._leadership)
         for request in requests.take(replace(waiting, entries=orders)):
-            requests.refuse(request.id, _REFUSAL)
+            requests.refuse(request.id, why)
 
     def _end_orders(self, snapshot: Snapshot, writes: WriteQueue) -> None:
         for key, value in (*snapshot.values.items(), *self._store.read(FENCES).values.items()):
@@ -180,6 +214,12 @@ class RestoreCheck:
             writes.delete(key)
         if not writes.flush():
             raise StoreUnavailable("the store has not taken the correction of its outdated records")
+
+
+def _probe_again(state: ClusterState) -> None:
+    for node, membership in state.memberships.items():
+        if membership in UP:
+            state.update(node, forget_results)
 
 
 def _is_cleanup(request: Json) -> bool:

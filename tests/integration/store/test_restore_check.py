@@ -1,5 +1,6 @@
 """A new leader of a light store whose Secret was written back from a backup. tests/e2e has the same for etcd."""
 
+import time
 from dataclasses import replace
 
 import pytest
@@ -7,6 +8,8 @@ from fixtures.light_store import HOME
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import record as set_record
 
+from hamgr.api.incident import text_of
+from hamgr.api.status import StatusDoc
 from hamgr.cib import history
 from hamgr.cib.model import Agent, NodeState, Started
 from hamgr.cluster.membership import MembershipState
@@ -39,10 +42,11 @@ LEASE_PATH = LEASE.path("t", HOME)
 
 
 class Daemon:
-    def __init__(self, light, kube=None):
+    def __init__(self, light, kube=None, later_s=0):
         self.light, self.store = light, light.open()
         self.leadership = Leadership(self.store, "n1", ttl_s=600)
         deps = ControllerDeps(self.store, Registry(), ExecutorDeps(kube or light.kube, cluster="t"), None)
+        deps = replace(deps, now=lambda: time.time() + later_s)
         self.check = RestoreCheck(deps, self.leadership, HOME)
 
     def lead(self):
@@ -83,6 +87,7 @@ def first(light):
     daemon.state.set_overrides(overrides)
     record = set_record.SetRecord(0, 3, frozenset({1}), replaced={1: "3@0-1-5"}, incomplete={2: ("disk", "")})
     puts = {"fences/1": FENCE.to_json(), "state/sets/db": record.to_json(), "drill": {"node": "n1", "pod": "1"}}
+    puts["status"] = StatusDoc("t", updated_at=text_of(time.time())).to_value()
     daemon.leadership.fenced_txn({**puts, "config": Revision(1, "old").document()})
     daemon.publish()
     return daemon
@@ -133,6 +138,34 @@ def test_a_store_that_was_not_restored_keeps_its_orders(light, first):
     second = Daemon(light).lead()
     assert (second.store.read(STATE).values, second.count_repairs()) == (before, 0)
     assert [each.outcome for each in records_of(second.store.read())] == [Outcome.PENDING]
+
+
+def test_orders_expire_in_a_store_that_was_restored_with_its_lease_but_a_fence_does_not(light, first):
+    start = history.Result("db:1", AGENT, "start", "n1", rc=0, target_rc=0)
+    first.state.update("n1", lambda state: history.note_started(state, "db:1", Started(AGENT, {})))
+    first.state.update("n1", lambda state: history.outdated(history.record_result(state, start), "db:1"))
+    first.publish()
+    request = Requests(first.store).submit("reseed", {})
+    store = Daemon(light, later_s=600).lead().store
+    state = recorded(store.read(STATE))
+    assert list(state.overrides.entries()) == ["cli-ban-db-on-n2"]
+    assert not history.is_outdated(state.state("n1"), "db:1")
+    assert [each.outcome for each in records_of(store.read())] == [Outcome.PENDING]
+    assert state.membership("n2") is MembershipState.LOST
+    (text,) = (event["text"] for _, event in read_events(store) if event["code"] == "orders_expired")
+    assert ("order/db:1/reseed" in text, "switchover-db-set" in text, "restart of db:1" in text) == (True, True, True)
+    with pytest.raises(RequestRefused, match="has waited for a leader"):
+        Requests(store).wait(request, 10)
+
+
+def test_an_old_order_on_which_a_leader_has_worked_lately_survives_a_change_of_leader(light, first):
+    first.leadership.fenced_txn({"status": StatusDoc("t", updated_at=text_of(time.time() + 3600)).to_value()})
+    assert "order/db:1/reseed" in Daemon(light, later_s=3610).lead().state.overrides.entries()
+
+
+def test_a_recent_request_waits_for_the_next_leader(light, first):
+    Requests(first.store).submit("reseed", {})
+    assert len(Daemon(light, later_s=30).lead().store.read("requests/").values) == 1
 
 
 def test_a_generation_from_before_the_term_of_an_earlier_release_is_ignored(light, first):
