@@ -30,6 +30,7 @@ from hamgr.nesting import load_json
 UNLED_S = 60.0
 _REPEAT_S = 300.0  # until a warning that some recipient did not take is sent again
 _GAP_S = 60.0  # a hamgrd that was stopped for longer counts its minute anew
+_FULL = "etcd is full (alarm NOSPACE) and takes no writes. Nothing fails over until you run `hamgr compact-etcd`"
 
 log = structlog.get_logger(__name__)
 
@@ -82,21 +83,32 @@ class NoLeaderAlert:
         self._receipt = None
         self._save()
 
-    def note_no_leader(self, explain: Callable[[], str], *, is_lasting: bool = False) -> None:
-        """explain: returns the cause, and is called only for a message. is_lasting: only a person can end it."""
+    def note_no_leader(self, explain: Callable[[], str]) -> None:
+        """explain: returns the cause, and is called only for a message."""
+
+        def describe() -> str:
+            return (
+                f"{self._sender.node} cannot see a leader, and has seen none since "
+                f"{text_of(self._memory.unled_since)[11:19]} UTC: {explain()}. "
+                "Nothing fails over unless other nodes still have one: see `hamgr status`"
+            )
+
+        self._warn_after(UNLED_S, describe)
+
+    def note_full_etcd(self) -> None:
+        """Warn at once: no leader can work, and only a person can change that."""
+        self._warn_after(0.0, lambda: _FULL)
+
+    def _warn_after(self, wait_s: float, describe: Callable[[], str]) -> None:
         memory, now = self._memory, self._sender.now()
         if not self.has_warned and not 0 <= now - memory.looked_at <= _GAP_S:
             memory.unled_since = now
         memory.looked_at = now
         self.note_delivery()
         is_owed = not memory.has_arrived and now - memory.warned_at >= _REPEAT_S
-        if is_owed and (is_lasting or now - memory.unled_since >= UNLED_S):
-            node, since, cause = self._sender.node, text_of(memory.unled_since)[11:19], explain()
-            text = (
-                f"{node} cannot see a leader, and has seen none since {since} UTC: {cause}. "
-                "Nothing fails over unless other nodes still have one: see `hamgr status`"
-            )
-            log.error("no_leader_seen", cause=cause)
+        if is_owed and now - memory.unled_since >= wait_s:
+            node, text = self._sender.node, describe()
+            log.error("no_leader_seen", cause=text)
             self._receipt = self._sender.send(describe_hamgr("no_leader", text, "error", node, now))
             memory.warned_at = now
         self._save()

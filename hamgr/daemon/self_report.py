@@ -23,7 +23,7 @@ from hamgr.daemon.presets import load_presets
 from hamgr.daemon.settings import Settings
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
-from hamgr.store.errors import CompareFailed, StoreError
+from hamgr.store.errors import CompareFailed, EtcdFull, StoreError
 from hamgr.store.leadership import LEADER, Leadership, name_holder
 from hamgr.store.membership import MEMBERS
 from hamgr.store.revisions import CONFIG
@@ -36,10 +36,8 @@ _LOOK_WHILE_LED_S = 10.0
 _ROUND_S = 5.0  # a leader whose last round began longer ago does not ping
 _TOGETHER_S = 10.0  # hamgrds that stop within this time send one message
 _SILENT_S = 5.0  # a store that has not answered for longer is not waited for at the stop
-_ALARMS = {
-    "NOSPACE": "etcd is full (alarm NOSPACE) and takes no writes until you run `hamgr compact-etcd`",
-    "FULL": "hamgr's Secret is nearly full",
-}
+_FULL_S = 30.0  # etcd counts as full for so long after it has refused a write
+_ALARMS = {"FULL": "hamgr's Secret is nearly full"}
 
 log = structlog.get_logger(__name__)
 
@@ -57,14 +55,19 @@ class SelfReport:
         self._lock = threading.Lock()
         self._config_revision: int | None = None
         self._term = 0  # of the leader at the last look; 0: there was none
+        self._refused_at = -inf  # when a full etcd last refused a write
 
     def note_failed_start(self, error: Exception) -> None:
         with self._lock:
-            self._no_leader.note_no_leader(lambda: f"its hamgrd cannot start: {error}")
+            if isinstance(error, EtcdFull):
+                self._no_leader.note_full_etcd()
+            else:
+                self._no_leader.note_no_leader(lambda: f"its hamgrd cannot start: {error}")
 
     def begin(self, store: Store, leadership: Leadership) -> Callable[[], None]:
         """Watch the leader, and ping while this hamgrd is the leader. Return what ends both."""
         chores: list[Chore] = [_LeaderWatch(partial(self.look, store))]
+        store.on_full = partial(self._note_refusal, chores[0])
         if self._ping_url:
             chores.append(Pinger(self.sender, self._ping_url, leadership, store.clock))
         for chore in chores:
@@ -76,6 +79,11 @@ class SelfReport:
                 chore.close()
 
         return end
+
+    def _note_refusal(self, watch: Chore) -> None:
+        self._refused_at = self.sender.now()
+        if not self._no_leader.has_warned:
+            watch.wake()
 
     def look(self, store: Store) -> bool:
         """Return whether there is a leader. One counts only at the second look: in a full store, no term lasts."""
@@ -91,10 +99,15 @@ class SelfReport:
                 self._no_leader.note_no_leader(partial(str, error))
             return False
         self._term = leader.create_revision if leader and node else 0
-        if not self._term or self._term != term_before:
-            is_full = _is_etcd_full(store)
+        is_unled = not self._term or self._term != term_before
+        was_refused = 0 <= self.sender.now() - self._refused_at < _FULL_S  # a leader may outlast that
+        if was_refused or (is_unled and _is_etcd_full(store)):
             with self._lock:
-                self._no_leader.note_no_leader(partial(_explain_vacancy, store), is_lasting=is_full)
+                self._no_leader.note_full_etcd()
+            return False
+        if is_unled:
+            with self._lock:
+                self._no_leader.note_no_leader(partial(_explain_vacancy, store))
             return False
         with self._lock:
             self._no_leader.note_leader(node)

@@ -38,6 +38,7 @@ from hamgr.store.cluster_names import REFRESH_S, find_target
 from hamgr.store.config import Address, StoreConfig
 from hamgr.store.diagnose import explain_silence
 from hamgr.store.errors import (
+    EtcdFull,
     LeaseLost,
     StoreAuthError,
     StoreClosed,
@@ -130,10 +131,12 @@ class Connection:
         config: StoreConfig,
         clock: Callable[[], float] = boottime,
         on_answer: Callable[[float], None] = lambda _after_s: None,
+        on_full: Callable[[], None] = lambda: None,
     ) -> None:
         self.config = config
         self._clock = clock
         self._on_answer = on_answer
+        self._on_full = on_full
         self._lock = threading.Lock()
         self._pem, self._pem_read_at = _pem(config), clock()
         self._credentials = _credentials(self._pem)
@@ -166,6 +169,9 @@ class Connection:
             sent, endpoint = self._clock(), self._endpoints[self.choose_member()]
             try:
                 result = self._attempt(endpoint, operation, min(self.config.attempt_timeout_s, deadline - sent))
+            except EtcdFull:
+                self._on_full()
+                raise
             except _TokenVoid as error:
                 if renewed_token:
                     raise StoreAuthError(f"etcd does not accept our access token: {error}") from None
@@ -537,7 +543,7 @@ def _translated(error: BaseException, config: StoreConfig) -> Exception:
     if "larger than max" in words:  # gRPC's limit, with both sizes; no other member would take it
         return StoreError(f"a request to etcd or its answer is too large, in bytes: {words}")
     if "space exceeded" in words:
-        return StoreUnavailable("etcd is full and takes no writes: run `hamgr compact-etcd`")
+        return EtcdFull()
     if code in (*_MEMBER_FAILED, grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.ABORTED):
         return _Transient(words)
     if code is grpc.StatusCode.RESOURCE_EXHAUSTED:

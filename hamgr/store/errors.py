@@ -31,6 +31,13 @@ class StoreFull(StoreUnavailable):
     """There is no room for this write; nothing was written."""
 
 
+class EtcdFull(StoreUnavailable):
+    """etcd has reached its quota, and refuses every write until a person frees space."""
+
+    def __init__(self) -> None:
+        super().__init__("etcd is full and takes no writes: run `hamgr compact-etcd`")
+
+
 class StoreAuthError(StoreError):
     """etcd answered, and turned us away: user, password or role."""
 

@@ -38,7 +38,7 @@ class EtcdStore(Store):
         on_answer: hears after how many seconds etcd has answered each request.
         """
         super().__init__(config, clock)
-        self.connection = Connection(config, clock, on_answer)
+        self.connection = Connection(config, clock, on_answer, lambda: self.on_full())
         self._lock = threading.Lock()
         self._cluster_id = self._revision = 0
         self._last_read = (0, -inf)  # the revision that it has found, and when it began

@@ -72,6 +72,8 @@ class Store:
     def __init__(self, config: StoreConfig, clock: Callable[[], float] = boottime) -> None:
         self.config = config
         self.clock = clock
+        self.on_full: Callable[[], None] = lambda: None
+        """Called by any thread whose write a full etcd has refused."""
 
     def check(self) -> None:
         """One read, so that a person hears of wrong settings at start. Raises StoreError's subclasses."""

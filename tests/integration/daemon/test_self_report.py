@@ -12,7 +12,7 @@ from hamgr.alerts.directories import Directories
 from hamgr.alerts.sender import AlertSender
 from hamgr.daemon.self_report import Pinger, SelfReport
 from hamgr.daemon.settings import Settings, SettingsError, load_settings
-from hamgr.store.errors import StoreUnavailable
+from hamgr.store.errors import EtcdFull, StoreUnavailable
 from hamgr.store.leadership import Leadership
 
 pytestmark = pytest.mark.etcd
@@ -114,6 +114,31 @@ def test_a_full_etcd_is_announced_without_the_minutes_wait(site):
     assert site.watch(report, 10) == []
     site.store.connection.call(lambda client: client.create_alarm())
     assert ["etcd is full" in text for text in site.watch(report, 10)] == [True]
+
+
+def test_the_first_write_that_a_full_etcd_refuses_sends_the_alert(site, monkeypatch):
+    monkeypatch.setattr("hamgr.daemon.self_report._LOOK_S", 3600)
+    monkeypatch.setattr("hamgr.daemon.self_report._LOOK_WHILE_LED_S", 3600)
+    monkeypatch.setattr(site.store, "alarms", tuple)  # as for a user who may not list them
+    leader, report = site.elect("n2"), site.start()
+    site.watch(report, 10)
+    end = report.begin(site.store, leader)
+    site.store.connection.call(lambda client: client.create_alarm())
+    with pytest.raises(StoreUnavailable):
+        leader.fenced_txn(puts={"status": {}})
+    wait_until(lambda: site.messages)
+    end()
+    assert ["etcd is full" in text for text in site.take_texts()] == [True]
+    site.store.connection.call(lambda client: client.disarm_alarm())
+    assert site.watch(report, 25) == []
+    assert site.watch(report, 10) == ["All clear: n2 sees a leader again: n2"]
+
+
+def test_a_hamgrd_that_cannot_start_because_etcd_is_full_says_so_at_once(site):
+    site.elect("n1")
+    site.watch(report := site.start(), 10)
+    report.note_failed_start(EtcdFull())
+    assert ["etcd is full" in text for text in site.take_texts()] == [True]
 
 
 def test_a_hamgrd_that_keeps_failing_to_start_remembers_its_recipients_and_what_it_told_them(site):
