@@ -65,7 +65,7 @@ _OBSTACLES = {
     "no-configuration": Code(WARNING, NO, "Protect a workload, or apply a cluster file"),
     "no-leader": Code(CRITICAL, NO, _SEE_LEADER),
     "node-maintenance": Code(WARNING, NO, "Run `hamgr maintenance off NODE`"),
-    NODE_UNHEARD: Code(NOTICE, UNCHECKED, "Wait ten seconds"),  # a notice, so that a handover changes no exit code
+    NODE_UNHEARD: Code(NOTICE, UNCHECKED, "Wait ten seconds"),  # a notice, so that a handover raises no warning
     NOT_CHECKED: Code(WARNING, UNCHECKED, "Wait for the first check"),
     "plan-violation": Code(WARNING, NO, "Attach `hamgr report` to a bug report"),
     "resource-blocked": Code(CRITICAL, NO, "Fix the cause, then run `hamgr cleanup`"),

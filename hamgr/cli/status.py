@@ -6,11 +6,12 @@ import os
 import shutil
 import sys
 import time
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import click
 
-from hamgr.api.codes import NOT_CHECKED
+from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
 from hamgr.api.status import VERDICTS, StatusDoc, complete, verdict
 from hamgr.api.verdict import Verdicts
@@ -21,7 +22,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
-from hamgr.cli.render.status import render_oneline, render_status
+from hamgr.cli.render.status import UNKNOWN, render_oneline, render_status
 from hamgr.cli.screen import clipped, fitted, wants_short_form
 from hamgr.cli.status_now import quick_look, written
 from hamgr.store.errors import StoreError
@@ -37,12 +38,13 @@ __all__ = ["fetch", "fetch_checked", "status"]
 _HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
 _AGAIN_S = 0.1
 _QUIET_S = 3.0
+_UNHEARD_S = 12.0  # a kubelet renews its Lease every ten seconds
 
 
 @click.command()
 @output_option()
 @click.option("--full", is_flag=True, help="All details: nodes, notices, attributes, fail counts, fencing history.")
-@click.option("-s", "--simple", is_flag=True, help="One line for a monitoring system; exit code 0, 1 or 2.")
+@click.option("-s", "--simple", is_flag=True, help="One line for a monitoring system; exit code 0 to 3.")
 @click.option("-w", "--watch", is_flag=True, help="Show it again whenever it changes, until interrupted.")
 @click.option("--interval", type=Seconds(0.1), default=1.0, show_default=True, help="Refresh interval of --watch.")
 @click.pass_context
@@ -60,6 +62,8 @@ def status(ctx: click.Context, output: str, full: bool, simple: bool, watch: boo
             store.close()
     try:
         doc, led = _now(target(ctx))
+        if simple and render_oneline(doc)[1] == UNKNOWN:
+            doc = _fetch_known(target(ctx))
     except (StoreError, CommandError) as error:
         _blame_lost_zones(target(ctx), error)
         raise
@@ -94,6 +98,17 @@ def _now(target: Target) -> tuple[StatusDoc, bool]:
         store.close()
 
 
+def _fetch_known(target: Target) -> StatusDoc:
+    """Return the status once the leader has heard from the nodes of all workloads, or after a short wait."""
+    until = time.monotonic() + _UNHEARD_S
+    with closing(open_store(target)) as store:
+        while True:
+            doc = _fetch_after_handover(store)[0]
+            if render_oneline(doc)[1] != UNKNOWN or time.monotonic() > until:
+                return doc
+            time.sleep(5 * _AGAIN_S)
+
+
 def _fetch_after_handover(store: Store) -> tuple[StatusDoc, bool]:
     """As `fetch`, but wait out the moment in which one leader hands over to the next."""
     until = time.monotonic() + _HANDOVER_S
@@ -115,7 +130,8 @@ def fetch_checked(
     began = time.monotonic()
     while True:
         doc, waited_s = _fetch_after_handover(store)[0], time.monotonic() - began
-        if waited_s > patience_s or not any(f.code == NOT_CHECKED and is_wanted(f.resource) for f in doc.found):
+        unknown = (each for each in (*doc.found, *doc.notices) if each.code in (NOT_CHECKED, NODE_UNHEARD))
+        if waited_s > patience_s or not any(is_wanted(each.resource) for each in unknown):
             return doc
         if notice and waited_s > _QUIET_S:
             click.echo(notice, err=True)

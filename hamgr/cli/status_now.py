@@ -16,7 +16,7 @@ from hamgr.api.status import OLD_S, REFRESH_S, Finding, StatusDoc
 from hamgr.cli.connection import resolve, store_config
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
-from hamgr.cli.render.status import render_oneline, render_status
+from hamgr.cli.render.status import UNKNOWN, render_oneline, render_status
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.store.glance import glance
 
@@ -40,6 +40,8 @@ def at_once(options: Sequence[str]) -> int | None:
             return None
         if _SIMPLE & set(options):
             text, code = render_oneline(doc)
+            if code == UNKNOWN:  # the command itself waits for the answer
+                return None
         else:
             text, code = written(doc, led=True, full="--full" in options), Exit.OK
     except Exception:  # noqa: BLE001 - whatever it is, the command itself meets it again, and says what it is

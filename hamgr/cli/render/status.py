@@ -42,6 +42,9 @@ class Line:
     details: tuple[str, ...] = ()  # further lines, already indented
 
 
+UNKNOWN = 3
+"""The exit code with which monitoring plugins say that they do not know."""
+
 _TRANSIENT = ("Starting", "Stopping", "Promoting", "Demoting", "Migrating")
 _FENCES_SHOWN = 5
 _STEPS_SHOWN = 8
@@ -106,7 +109,7 @@ def _laid_out(line: str | Line) -> str:
 
 
 def render_oneline(doc: StatusDoc) -> tuple[str, int]:
-    """crm_mon -s: a line for a monitoring system, with its exit code (0 fine, 1 warning, 2 critical)."""
+    """crm_mon -s: a line for a monitoring system, with its exit code (0 fine, 1 warning, 2 critical, 3 unknown)."""
     code = verdict(doc.found)
     if code:
         return (
@@ -114,7 +117,7 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
             code,
         )
     if unheard := _list_unheard(doc):
-        return f"CLUSTER UNKNOWN: {escape_controls('; '.join(_in_short(unheard)))}", 0
+        return f"CLUSTER UNKNOWN: {escape_controls('; '.join(_in_short(unheard)))}", UNKNOWN
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
     standby = sum(node.online and node.standby for node in doc.nodes)
     spare = f"{standby} standby node{_plural(standby)}, " if standby else ""

@@ -14,7 +14,7 @@ from fixtures.waiting import wait_until
 
 from hamgr.api.events import Event
 from hamgr.api.requests import Standby
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.api.status import Finding, NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli.group import hamgr
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.main import main
@@ -108,6 +108,19 @@ def test_the_last_word_of_a_leader_that_is_gone_is_not_ok_under_the_next(store, 
     assert capsys.readouterr().out.startswith(
         "CLUSTER WARN: this status was written by n1, whose hamgrd is gone: n2 leads"
     )
+
+
+@pytest.mark.parametrize(("is_heard", "word", "code"), [(True, "OK", 0), (False, "UNKNOWN", 3)])
+def test_the_one_line_status_waits_for_an_unheard_node(store, leadership, capsys, monkeypatch, is_heard, word, code):
+    doc = StatusDoc("sandbox", leader="n1", quorum=True, nodes=(NodeStatus("n1", online=True),))
+    unheard = replace(doc, notices=(Finding("node-unheard", "hamgr has not heard from n2"),))
+    leadership.fenced_txn(puts={"status": unheard.to_value()})
+    monkeypatch.setattr("hamgr.cli.status._UNHEARD_S", 60.0 if is_heard else 0.1)
+    leader = threading.Timer(0.5, lambda: leadership.fenced_txn({"status": (doc if is_heard else unheard).to_value()}))
+    leader.start()
+    assert main(["status", "-s"]) == code
+    leader.join()
+    assert capsys.readouterr().out.startswith(f"CLUSTER {word}: ")
 
 
 def test_status_is_what_the_leader_published(store, leadership, capsys):

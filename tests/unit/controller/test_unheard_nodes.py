@@ -37,11 +37,11 @@ def test_the_first_sight_of_a_lease_is_no_sign_of_life(sign):
     assert observations.list_never_heard(["n3", "virtual"]) == (set() if sign else {"n3"})
 
 
-def test_the_status_says_unknown_instead_of_ok_with_the_same_exit_code():
+def test_the_status_says_unknown_instead_of_ok_and_exits_with_3():
     world = SickWorld()
     view = replace(world.failovers.take_view(), unheard=frozenset({"n3"}))
     notices = tuple(view.list_unheard(world.catalog.find_workload(DB)))
     status = StatusDoc("test", protected=(WorkloadStatus(DB, 1, ("db-1",), {"db-1": "n3"}),), notices=notices)
     line, code = render_oneline(status)
-    assert (line.startswith("CLUSTER UNKNOWN: "), f"does not know if {DB} serves" in line, code) == (True, True, 0)
+    assert (line.startswith("CLUSTER UNKNOWN: "), f"does not know if {DB} serves" in line, code) == (True, True, 3)
     assert Verdicts(status).judge_workload(status.protected[0]).answer == UNCHECKED

@@ -37,7 +37,7 @@ def test_each_code_states_its_severity_and_its_answer():
 
 def test_each_obstacle_ends_cluster_ok_and_has_a_remedy():
     obstacles = {name: code for name, code in CODES.items() if code.answer != YES}
-    del obstacles["node-unheard"]  # it gives CLUSTER UNKNOWN, without changing the exit code
+    del obstacles["node-unheard"]  # it gives CLUSTER UNKNOWN, with its own exit code
     assert [name for name, code in obstacles.items() if code.severity == NOTICE or not code.remedy] == []
 
 
