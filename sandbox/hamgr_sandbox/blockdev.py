@@ -4,7 +4,7 @@ The cut has two halves, because either alone leaves a hole. EXT4_IOC_SHUTDOWN fa
 file system, but metadata that its journal has committed may still sit in the device's cache and be written back
 minutes later, over the next holder's data. So the loop device is then shrunk to one sector: the kernel flushes that
 cache, waits for requests in flight, and from then on refuses everything beyond the boot sector, whoever asks. Before
-the cut the file system is frozen, so that whoever was told that his data are synced was told the truth.
+the cut its users are paused or the file system is frozen, so that no sync reports success for data that is lost.
 """
 
 import ctypes
@@ -17,6 +17,8 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+
+from hamgr_sandbox.disk_users import pause_users
 
 _LOOP_CONFIGURE = 0x4C0A
 _LOOP_CLR_FD = 0x4C01
@@ -163,6 +165,19 @@ def cut_off(device: str, *, lose_unsynced: bool = False) -> None:
         _shrink(loop)
 
 
+def pull(device: str) -> None:
+    """Cut the device off as a forced detach does: what its node has not synced is lost.
+
+    If a user does not pause, the cache is written out instead. That user is usually waiting for a stalled disk, whose
+    cache was written when the stall began.
+    """
+    if not is_mounted(device):
+        cut_off(device)
+        return
+    with pause_users(device) as have_paused:
+        cut_off(device, lose_unsynced=have_paused)
+
+
 def _shrink(loop: int) -> None:
     info = bytearray(_LOOP_INFO64_SIZE)
     for attempt in range(_ATTEMPTS):
@@ -304,6 +319,12 @@ def unmount(path: Path) -> None:
     """Unmount all that is stacked at `path`; raises OSError EBUSY while a process has files open on a live disk."""
     while mounted_device(path) is not None:
         _checked(_libc.umount2(str(path).encode(), 0), f"umount {path}")
+
+
+def flush(path: Path) -> None:
+    """Write out the cache of the file system at `path`, unless its disk is gone."""
+    with suppress(OSError), _opened(str(path), os.O_RDONLY | os.O_DIRECTORY) as directory:
+        _checked(_libc.syncfs(directory), f"syncfs {path}")
 
 
 def unmount_lazily(path: Path) -> None:

@@ -96,7 +96,10 @@ class LoopBackend:
 
     def unplug(self, home: Path, device: str, *, lose_unsynced: bool = False) -> None:
         if blockdev.carries(device, home / "image"):  # after a reboot the number may be somebody else's
-            blockdev.cut_off(device, lose_unsynced=lose_unsynced)
+            if lose_unsynced:
+                blockdev.pull(device)
+            else:
+                blockdev.cut_off(device)
             blockdev.unplug(device)
 
     def stage(self, home: Path, device: str, path: Path, mounts: Path) -> None:
@@ -107,7 +110,8 @@ class LoopBackend:
         blockdev.mount(device, path)
 
     def unstage(self, path: Path, mounts: Path) -> None:
-        if path.is_dir():
+        if path.is_dir() and blockdev.mounted_device(path):
+            blockdev.flush(path)  # the unmount does not, while another mount namespace has a copy of the mount
             blockdev.unmount(path)
 
     def pin(self, device: str) -> ExitStack:
@@ -136,7 +140,7 @@ class DirectoryBackend:
     """Without root: a directory, staged as a symbolic link.
 
     A process that still has files of a pulled disk open does not get EIO: it is killed, because an ordinary user has
-    no other way to stop its writes. Processes of other users are not seen at all. Nothing is lost in a crash, since
+    no other way to stop its writes. Processes of other users are not seen at all. A crash or detach loses nothing:
     what was written stays in this machine's page cache, and a disk cannot be stalled.
     """
 
@@ -264,15 +268,15 @@ class DiskStore:
     def detach(self, handle: str, node: str) -> None:
         """Take the disk from `node`; returns only when no process can write to it any more. Idempotent.
 
-        Whoever still has files of it open gets EIO from then on. Does nothing when another node or none holds the
-        disk.
+        Whoever still has files of it open gets EIO from then on, and what the node has not synced is lost. Does nothing
+        when another node or none holds the disk.
         """
         with self._locked(handle):
             disk = self._read(handle)
             if disk is None or disk.holder != node:
                 return
             if disk.device:
-                self._backend.unplug(self._home(handle), disk.device)
+                self._backend.unplug(self._home(handle), disk.device, lose_unsynced=True)
             disk.holder = disk.device = None
             self._write(disk)
 

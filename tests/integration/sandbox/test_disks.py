@@ -164,6 +164,26 @@ def test_writer_on_a_pulled_disk_gets_eio_and_the_next_node_has_all_synced_data(
     assert (tmp_path / "n2" / "log").read_text() == "sync 1\nsync 2\n"
 
 
+@pytest.mark.parametrize("is_unstaged", [False, True])
+def test_a_detach_loses_unsynced_writes_unless_the_node_has_unmounted_the_disk(
+    images: DiskStore, tmp_path: Path, is_unstaged: bool
+) -> None:
+    images.create("pvc-1", 64 * MIB)
+    images.attach("pvc-1", "n1")
+    images.stage("pvc-1", "n1", tmp_path / "n1")
+    writer = Writer(tmp_path / "n1" / "log")
+    with images.pinned("n1"):  # like a container's copy of the mount
+        assert writer.write("sync 1") == "ok"
+        assert writer.write("only in memory") == "ok"
+        writer.kill()
+        if is_unstaged:
+            images.unstage("pvc-1", "n1", tmp_path / "n1")
+        images.detach("pvc-1", "n1")
+    images.attach("pvc-1", "n2")
+    images.stage("pvc-1", "n2", tmp_path / "n2")
+    assert (tmp_path / "n2" / "log").read_text() == "sync 1\n" + "only in memory\n" * is_unstaged
+
+
 def test_old_mount_of_a_pulled_disk_cannot_harm_the_new_one(images: DiskStore, tmp_path: Path) -> None:
     images.create("pvc-1", 64 * MIB)
     images.attach("pvc-1", "n1")
