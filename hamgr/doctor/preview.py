@@ -38,20 +38,15 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PV, PVC, SERVICE, VOLUME_ATTACHMENT, Kind, Obj, name_of
 from hamgr.kube.platform_pods import KNOWN
+from hamgr.kube.unfit_nodes import UNFIT_LABELS
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.commit_sync.check import SYNC_UNSEEN
 from hamgr.store.config import StoreConfig
 
 OLDEST_KUBERNETES = (1, 30)
-_UNFIT_NODES = {
-    "kubernetes.io/os": "windows",
-    "type": "virtual-kubelet",
-    "eks.amazonaws.com/compute-type": "fargate",
-    "node.kubernetes.io/instance-type": "eklet",
-}
 _NODE_TERM = {
-    "matchExpressions": [{"key": key, "operator": "NotIn", "values": [value]} for key, value in _UNFIT_NODES.items()]
+    "matchExpressions": [{"key": key, "operator": "NotIn", "values": [value]} for key, value in UNFIT_LABELS.items()]
 }
 DAEMON_SPEC: Obj = {
     "containers": [{"name": "hamgrd", "resources": {"requests": {"cpu": "250m", "memory": "128Mi"}}}],

@@ -8,6 +8,7 @@ from hamgr.api.resets import RESETTERS, Report
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, Obj, name_of
 from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.unfit_nodes import is_unfit
 
 
 def find_gaps(kube: Kube, namespace: str, nodes: Iterable[Obj], reports: Mapping[str, Report]) -> dict[str, str]:
@@ -15,8 +16,11 @@ def find_gaps(kube: Kube, namespace: str, nodes: Iterable[Obj], reports: Mapping
     pods = kube.list(POD.collection(namespace), label_selector=RESETTERS).items
     running = {node_of(pod) for pod in pods if is_ready(pod)}
     gaps = {}
-    for node in map(name_of, nodes):
-        if node not in running:
+    for each in nodes:
+        node = name_of(each)
+        if node not in running and is_unfit(each):
+            gaps[node] = "the resetter cannot run on a virtual node or on Windows"
+        elif node not in running:
             gaps[node] = (
                 f"no resetter is ready there (see `kubectl -n {namespace} describe daemonset -l {RESETTERS}`; Pod "
                 "Security must allow the level privileged)"

@@ -216,6 +216,14 @@ def test_the_doctor_says_on_which_nodes_the_resetter_runs_and_what_is_wrong_on_t
     assert "from n3 may hang after a failover: no resetter is ready" in fails.findings[1].text
 
 
+def test_the_doctor_does_not_blame_pod_security_for_a_super_node_without_a_resetter():
+    world = ResetWorld()
+    super_node = {"metadata": {"name": "eklet-1", "labels": {"node.kubernetes.io/instance-type": "eklet"}}}
+    _, fails = check_resetters(world.api, "hamgr-system", [*world.kube.list(NODE), super_node])
+    (finding,) = fails.findings
+    assert "from eklet-1 may hang after a failover: the resetter cannot run on a virtual node" in finding.text
+
+
 def test_the_doctor_does_not_say_that_the_resetter_runs_on_a_lost_node():
     world = ResetWorld()
     (works,) = check_resetters(world.api, "hamgr-system", world.kube.list(NODE), down=["n2"])
