@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from hamgr.api.status import Finding
@@ -16,6 +17,7 @@ from hamgr.kube.pods import node_of
 from hamgr.protection.workloads import Workload
 
 DOUBT_S = 10.0  # by then a pod has been dialed, and a silent pod's node has been tested
+_TIMED_OUT = re.compile(r"command (.+ )?timed out")  # Kubernetes 1.30 quotes the command between these words
 
 
 def list_probe_events(sightings: Sightings, pod: Obj) -> list[PodEvent]:
@@ -39,7 +41,7 @@ def report_doubts(parts: Parts, sightings: Sightings, workload: Workload, pod: O
         )
         yield Finding("workload-unreachable", text, resource=name, node=node)
     events = list_probe_events(sightings, pod)
-    if any(each.is_failure_of("Liveness") and "command timed out" in each.message for each in events):
+    if any(each.is_failure_of("Liveness") and _TIMED_OUT.search(each.message) for each in events):
         text = (
             f"{name} may be down: the liveness probe of pod {name_of(pod)} has recently timed out. Check the "
             "server's load and its disk"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from hamgr.controller.protection.sightings import Sightings
+from hamgr.controller.protection.sightings import Sightings, name_run
+from hamgr.controller.protection.unready_dials import name_blocking_probe
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
@@ -16,18 +17,23 @@ _STEP_S, _MINUTES_FROM_S = 10, 120  # each new text is a write of the status
 
 
 class Start(NamedTuple):
-    """A server that runs and has not served yet. since: seconds since the epoch."""
+    """A server that runs, and does not serve yet.
 
-    since: float
+    since: seconds since the epoch. None if its start is over, and only a probe keeps clients away.
+    """
+
+    since: float | None
     text: str
 
 
 def find_start(sightings: Sightings, pod: Obj, now: float) -> Start | None:
-    """Return None unless the pod's servers run, and are known not to have served since they started."""
+    """Return None unless the pod's servers run, and have not served since they started or wait only for a probe."""
     servers = list_servers(pod)
     starts = [each.running_since for each in servers]
     if not starts or None in starts or is_terminating(pod):
         return None
+    if text := _explain_blocked_server(sightings, pod):
+        return Start(None, text)
     since = max(filter(None, starts), default=now)
     failure = sightings.unanswered.get(uid_of(pod))
     if failure and failure.is_starting:
@@ -41,6 +47,17 @@ def find_start(sightings: Sightings, pod: Obj, now: float) -> Start | None:
         return None  # this run has been Ready
     text = f"the server in pod {name_of(pod)} {_describe_length(now - since)}, and may be recovering"
     return Start(since, text)
+
+
+def _explain_blocked_server(sightings: Sightings, pod: Obj) -> str:
+    answers = sightings.unready_answers.get(uid_of(pod))
+    if answers is None or not answers.is_current or answers.run != name_run(pod) or is_ready(pod):
+        return ""
+    if not (probe := name_blocking_probe(pod)):
+        return ""
+    return (
+        f"the server in pod {name_of(pod)} answers on port {answers.port}, but {probe} keeps the pod from being Ready"
+    )
 
 
 def has_served(sightings: Sightings, pod: Obj) -> bool:

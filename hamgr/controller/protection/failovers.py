@@ -384,6 +384,7 @@ def _report_killed_start(failover: Failover) -> Finding | None:
         return None
     remedy = f"To give a start an hour, run `hamgr protect {failover.workload} --fix`"
     if failover.workload.split("/")[1] not in ("deployment", "statefulset"):  # an operator owns the pod's template
-        remedy = "Give the container a startup probe whose failureThreshold allows an hour"
+        setting = "failureThreshold" if fault.probe == "startup" else "initialDelaySeconds"
+        remedy = f"Raise that probe's {setting} so that it allows an hour"
     text = f"{failover.workload} cannot finish its start: {fault.text}, so a crash recovery begins again. {remedy}"
     return Finding(START_KILLED, text, resource=failover.workload, node=failover.node)

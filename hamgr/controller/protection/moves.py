@@ -139,8 +139,10 @@ class Moves:
         can_reach = name_server(pod) in sightings.reached and not (failure and failure.excuse)
         has_spoken = failure is not None and failure.has_spoken
         has_port = bool(address_of(pod)) and pod["status"].get("phase") == "Running"
+        unready_answers = sightings.unready_answers.get(uid_of(pod))
         return replace(
             seen,
+            unready_answers=unready_answers.first_times if unready_answers else (),
             events=self._reports.list_events(pod),
             crashes=None if restarts is None else count_restarts(pod) - restarts,
             moved_from=next((node for node in crashed_on if node != seen.node), ""),

@@ -27,6 +27,7 @@ from hamgr.controller.protection.probe_watch import ProbeWatch
 from hamgr.controller.protection.service_watch import ServiceWatch
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
+from hamgr.controller.protection.unready_dials import UnreadyDials
 from hamgr.controller.protection.view import FailoverView
 from hamgr.controller.standby.kubelet_retries import KubeletRetries
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
@@ -71,6 +72,7 @@ class Protection:
         background.chores += (reports, self._retries, self._bars, ProbeWatch(parts, kube, catalog, sightings))
         if dials is not None:
             background.chores += (dials, PodNetworks(parts, kube, catalog.cache, sightings))
+            background.chores.append(UnreadyDials(parts, catalog, sightings))
         background.chores.append(replacement)
 
         journal = Journal(parts, background.kube_events.tell)

@@ -39,6 +39,20 @@ class Unanswered:
     has_spoken: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class UnreadyAnswers:
+    """A server has answered while a probe kept its pod from being Ready.
+
+    run: the last one that has. is_current: it has also answered the latest connection.
+    first_times: when each of the pod's last runs first answered, in seconds since the epoch.
+    """
+
+    run: str
+    port: int
+    first_times: tuple[float, ...]
+    is_current: bool = True
+
+
 @dataclass(slots=True)
 class Sightings:
     """Each field has one writing thread, which replaces the whole value. Any thread may read.
@@ -50,7 +64,7 @@ class Sightings:
     get time before they count in `pod_networks`, so this may cause a warning but no move.
     answered_at: when each pod that this leader has dialed last answered. asked: pods that are about to be moved.
     inherited: the UIDs of Ready pods that the last leader had found down, with the time at which this one learned it.
-    is_recalled: this leader has read which servers its predecessors reached.
+    is_recalled: this leader has read which servers its predecessors reached. unready_answers: by pod UID.
     """
 
     reached: Mapping[str, Reached] = field(default_factory=dict)
@@ -62,6 +76,7 @@ class Sightings:
     asked: frozenset[str] = frozenset()
     is_recalled: bool = True
     silent_networks: frozenset[str] = frozenset()
+    unready_answers: Mapping[str, UnreadyAnswers] = field(default_factory=dict)
 
     def has_reached_run(self, pod: Obj) -> bool:
         """Return whether the server has accepted a connection since it last started."""

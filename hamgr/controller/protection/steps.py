@@ -109,7 +109,7 @@ class Facts:
     may_attach: the pod's node has no stale mount, and no other node has a pod that wants the disks.
     unchanged_s: for how long the reason of the last step has been the same. trouble: why hamgr's last request failed.
     why_down: why its pod does not serve although it is Ready. move_hold: why it must not leave a live node now.
-    starting: for how long its server has been starting, as a sentence; "" if it has served or does not run.
+    starting: a sentence on how long its server has been starting, or on the probe that keeps it from serving; or "".
     """
 
     is_down: bool

@@ -92,6 +92,7 @@ class Symptoms:
     is_dialed: hamgr has reached the server before and can try again. answered_at: when this pod last answered.
     failed_starts: the nodes that it has recently left for a failed start, by `Fault.step`.
     orphan_grace_s: the grace period of a pod that is gone from here without a report of its end.
+    unready_answers: when its last runs first answered while a probe kept it from being Ready.
     """
 
     node: str
@@ -113,6 +114,7 @@ class Symptoms:
     answered_at: float = 0.0
     failed_starts: Mapping[str, str] = field(default_factory=dict)
     orphan_grace_s: float = 0.0
+    unready_answers: tuple[float, ...] = ()
 
 
 def diagnose(seen: Symptoms) -> Fault | None:
@@ -279,8 +281,11 @@ def _check_killed_start(seen: Symptoms, servers: list[Server]) -> Fault | None:
         first_run = 0.0 if seen.crashes is None else min(own_runs, default=inf)
         for event in seen.events:
             if event.container == server.name and event.killing_probe and event.last_at > first_run:
-                text = f"the {event.killing_probe} probe of container {server.name} has killed it before it answered"
-                return Fault(Cause.WORKLOAD, text, probe=event.killing_probe)
+                killed = f"the {event.killing_probe} probe of container {server.name} has killed it"
+                began = max((at for at in runs if at < event.last_at), default=0.0)
+                if any(began <= at < event.last_at for at in seen.unready_answers):  # more time would not help
+                    return Fault(Cause.WORKLOAD, f"{killed} although it answered. Correct that probe")
+                return Fault(Cause.WORKLOAD, f"{killed} before it answered", probe=event.killing_probe)
     return None
 
 

@@ -59,7 +59,8 @@ class FailoverView:
 
     def describe_start(self, workload: Workload) -> str | None:
         """Return since when one of its servers has been starting."""
-        times = [self.starts[uid_of(pod)].since for pod in workload.pods if uid_of(pod) in self.starts]
+        starts = (self.starts.get(uid_of(pod)) for pod in workload.pods)
+        times = [each.since for each in starts if each and each.since is not None]
         return text_of(min(times)) if times else None
 
     def describe(self, workload: str) -> FailoverStatus | None:

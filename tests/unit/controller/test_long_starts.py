@@ -114,6 +114,48 @@ def test_an_unready_pod_is_called_starting_too(world):
     assert world.failovers.take_view().describe_start(world.catalog.find_workload(DB)) == text_of(world.time - 45)
 
 
+@pytest.mark.parametrize("kind", ["startup", "readiness"])
+def test_a_probe_that_keeps_an_answering_server_from_being_ready_is_named(world, kind):
+    world.set_probes({f"{kind}Probe": {"exec": {"command": ["mysqladmin", "-psecret", "ping"]}}})
+    world.fail_over(Heard.REFUSAL, is_ready=False)
+    world.pass_time(45)
+    assert "may be recovering" in world.read_status()
+
+    world.said = None
+    world.pass_time(10)
+    status = world.read_status()
+    assert f"answers on port {PORT}, but the {kind} probe of container main keeps the pod from being Ready" in status
+    assert [each for each in ("recovering", "secret") if each in status] == []
+    assert world.failovers.take_view().describe_start(world.catalog.find_workload(DB)) is None
+    assert ([each.until for each in world.list_outages()], world.list_moves()) == ([""], [])
+
+    world.said = Heard.REFUSAL
+    world.run_server("db-2", is_ready=False, restarts=1)
+    world.pass_time(1)
+    assert "may be recovering" in world.read_status()
+
+
+def test_the_readiness_probe_is_named_once_the_startup_probe_has_passed(world):
+    world.set_probes(SOCKET_PROBE | {"startupProbe": {"tcpSocket": {"port": PORT}}})
+    world.fail_over(None, is_ready=False)
+    (container,) = world.kube.find(POD, "db-2")["status"]["containerStatuses"]
+    world.kube.change(POD, "db-2", status={"containerStatuses": [container | {"started": True}]})
+    world.pass_time(20)
+    assert "but the readiness probe of container main keeps" in world.read_status()
+
+
+def test_a_startup_probe_that_kills_an_answering_server_gets_no_advice_to_wait_longer(world):
+    world.set_probes({"startupProbe": SOCKET_PROBE["readinessProbe"]})
+    world.fail_over(None, is_ready=False)
+    started_at = world.time
+    world.pass_time(30)
+    world.add_event("Killing", "Container main failed startup probe, will be restarted", "db-2")
+    world.back_off("db-2", 1, exitCode=137, startedAt=text_of(started_at))
+    world.pass_time(10)
+    assert "the startup probe of container main has killed it although it answered" in world.read_status()
+    assert ("--fix" in world.read_status(), world.list_moves()) == (False, [])
+
+
 def test_postgres_that_says_starting_up_is_down_but_stays_on_a_broken_node(world):
     world.said = Heard.STARTING
     world.run_server(restarts=1)
