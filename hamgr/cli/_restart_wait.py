@@ -82,10 +82,7 @@ def await_new_pods(kube: Kube, workload: Workload, read_status: Callable[[], Sta
     limit_s = workload.replicas * (grace_of(workload.template) + _START_S)
     if not limit_s:
         return ()
-    click.echo(
-        f"The patch is applied. Waiting for the server to answer: up to {limit_s} s, or an hour while it is starting.",
-        err=True,
-    )
+    click.echo(f"Waiting for the server to answer: up to {limit_s} s, or an hour while it is starting.", err=True)
     old, began = set(map(uid_of, workload.pods)), time.monotonic()
     while True:
         now = _read_again(kube, workload)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 
+import click
 import yaml
 
 from hamgr.api.codes import DATA_OUTSIDE_CLAIM
@@ -36,8 +37,10 @@ from hamgr.protection.advice import (
     could_overlap,
     drop_patch,
     explain_old_losses,
+    has_delay_price,
 )
 from hamgr.protection.data_directory import ANNOTATION_DIRECTORY, GetConfigMap
+from hamgr.protection.start_probes import DELAY_PRICE
 from hamgr.protection.workloads import Workload
 from hamgr.protection.write_probe import list_old_files, make_write_probe
 
@@ -198,11 +201,10 @@ class Fix:
             notes.insert(0, f"{advise_recreate_first(self.name, self.manager)}.")
         if self.manager == "Helm" and "template" in body.get("spec", {}):
             notes.append("Most charts have a value for each of a container's fields below, under the same name.")
-            notes.append("Bitnami's use lifecycleHooks for lifecycle, and customStartupProbe for a new startupProbe.")
+            notes.append("Bitnami's use lifecycleHooks for lifecycle.")
         if self.kind is STATEFUL_SET:
             notes.append("If a pod is crash-looping, delete it afterwards: a StatefulSet replaces only ready pods.")
-        if WRITE_PROBE in self.codes:
-            notes.append(WRITE_PROBE_PRICE)
+        notes += self._list_prices()
         if OLD_WRITE_PROBE in self.codes:
             notes.append(
                 "If the old probe is not in your manifest, the tool will not remove it: save this text, and also apply "
@@ -221,8 +223,15 @@ class Fix:
         effect = f"It restarts each of the {self._replicas} pods once, which interrupts their clients"
         if self._replicas <= 1:
             effect = "It restarts the pod once, which interrupts its clients" if self._replicas else "No pod runs now"
-        price = f" {WRITE_PROBE_PRICE}" if WRITE_PROBE in self.codes else ""
-        return f"One patch {'; '.join(changes)}. {effect}.{price}"
+        return " ".join((f"One patch {'; '.join(changes)}. {effect}.", *self._list_prices()))
+
+    def _list_prices(self) -> list[str]:
+        prices = [f"{DELAY_PRICE}."] if has_delay_price(self.spec) else []
+        if WRITE_PROBE in self.codes:
+            prices.append(WRITE_PROBE_PRICE)
+            if has_delay_price(self.spec):
+                prices.append("The write is part of that probe, so a disk that hangs also goes unseen in that hour.")
+        return prices
 
     def summarize(self, *, is_applied: bool, has_recreate: bool) -> list[str]:
         """Return the lines that end the command's report, if there is a patch. has_recreate: the command has set it."""
@@ -256,7 +265,7 @@ class Fix:
             notes.append(f"The init container {INIT_CONTAINER}-0 has removed the old probe's file. You may drop it.")
         return notes
 
-    def advise_undo(self) -> list[str]:
+    def _advise_undo(self) -> list[str]:
         """A rollback restores the pod template, and not the strategy. Without a history there is none."""
         if self.obj["spec"].get("revisionHistoryLimit") == 0:
             return []
@@ -275,6 +284,8 @@ class Fix:
         read_status: without it, a pod that is Ready counts as answering.
         """
         needs_removal = OLD_WRITE_PROBE in self.codes and not self._is_down
+        for line in ("The patch is applied.", *self._advise_undo()):
+            click.echo(line, err=True)
         try:
             pods = await_new_pods(kube, self._workload, read_status)
         except CommandError as error:

@@ -89,8 +89,6 @@ def list_result(examined: Examination, changes: Changes, verdict: Verdict) -> It
     yield from explain_verdict(verdict)
     yield from (f"Warning: {each.text}." for each in examined.diagnosis.findings if each.code == COMMITS_UNSYNCED)
     yield from examined.fix.summarize(is_applied=changes.has_patch, has_recreate=changes.sets_strategy)
-    if changes.has_patch:
-        yield from examined.fix.advise_undo()
     yield from _advise_manifest(changes)
 
 
@@ -115,7 +113,6 @@ def list_short_result(examined: Examination, changes: Changes, verdict: Verdict)
         yield f"  {fix.advise_correction(has_recreate=changes.sets_strategy)}".rstrip()
     if changes.has_patch:
         yield from fix.list_notes()
-        yield from fix.advise_undo()
     if changes.adds_label:
         yield f"To end the protection: `hamgr unprotect {name}`"
     yield from _advise_manifest(changes)

@@ -19,7 +19,14 @@ from hamgr.kube.workloads import find_parent
 from hamgr.protection.commit_sync.launch import select_databases
 from hamgr.protection.known_images import identify_image
 from hamgr.protection.servers import count_restarts
-from hamgr.protection.start_probes import LONG_START_S, SHORT_START_S, extend_start, measure_start_limit
+from hamgr.protection.start_probes import (
+    DELAY_PRICE,
+    LONG_START_S,
+    SHORT_START_S,
+    delays_liveness,
+    extend_start,
+    measure_start_limit,
+)
 from hamgr.protection.workloads import WORDS, Workload
 from hamgr.protection.write_probe import list_old_files, remove_write_step
 
@@ -48,8 +55,16 @@ def advise(workload: Workload, manager: str = "") -> Iterator[Finding]:
             remedy = _advise_manifest(workload, manager, spec)
         else:
             remedy = _advise_patch(workload, spec)
+        if has_delay_price(spec):
+            remedy += f". {DELAY_PRICE}"
         yield Finding(code, f"{workload.id} {problem}{remedy}", resource=workload.id)
     yield from _check_versions(workload)
+
+
+def has_delay_price(spec: Obj) -> bool:
+    """Return whether a patch of a workload's spec delays a liveness probe."""
+    pod_spec = (spec.get("template") or {}).get("spec") or {}
+    return any(map(delays_liveness, listed_in(pod_spec, "containers")))
 
 
 def _advise_patch(workload: Workload, spec: Obj) -> str:

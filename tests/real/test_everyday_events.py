@@ -35,7 +35,6 @@ from fixtures.story_databases import (
 from hamgr.api.codes import YES
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import is_ready
-from hamgr.kube.takers import has_started
 
 pytestmark = pytest.mark.timeout(600)
 long = pytest.mark.long
@@ -70,14 +69,14 @@ def await_unready(stage, databases):
 
 
 def roll_out(stage, databases, **container):
-    """Change the servers' containers, and wait until the new pods run. An added startup probe delays Ready."""
+    """Change the servers' containers, and wait until the new pods run."""
     old = [uid_of(each.pod) for each in databases]
     for each in databases:
         each.change(**container)
 
     def is_replaced(database):
         pod = database.pod
-        return pod and uid_of(pod) not in old and (has_started(pod) if database.patched_by else is_ready(pod))
+        return pod and uid_of(pod) not in old and is_ready(pod)
 
     stage.until(lambda: all(map(is_replaced, databases)), "the rollout ends")
 
@@ -149,7 +148,7 @@ def test_a_restore_with_one_probe_timeout_loads_every_row(stage):
     for each in twins:
         each.forget_writes()
     time.sleep(20)
-    run_on_each(twins[:2], "touch /tmp/busy")  # the patched twin's readiness probe does not run before the port opens
+    run_on_each(twins, "touch /tmp/busy")
     stage.check_left_alone(*twins)
     for each in twins:
         with each.connect() as query:

@@ -226,11 +226,11 @@ def test_the_guide_installs_it_again_and_protects_the_database(cluster, reader):
     cluster.await_whole(1)
     with cluster.writing_rows("mariadb"):
         report = reader.run(PROTECT, "--fix")
-    assert "startupProbe" in cluster.find_database()["spec"]["containers"][0]
+    assert cluster.find_database()["spec"]["containers"][0]["livenessProbe"]["initialDelaySeconds"] == 3600
     cluster.await_whole(1)
     cluster.kubectl(*re.search("`kubectl (.* rollout undo .*)`", report)[1].split())
     cluster.kubectl("rollout", "status", "deployment/mariadb", "--namespace=shop")
-    assert "startupProbe" not in cluster.find_database()["spec"]["containers"][0]
+    assert cluster.find_database()["spec"]["containers"][0]["livenessProbe"]["initialDelaySeconds"] == 30
     cluster.await_whole(1)
 
 

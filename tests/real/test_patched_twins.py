@@ -33,6 +33,7 @@ from hamgr_sandbox.throttle import DiskSpeed, throttling
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import is_ready
+from hamgr.protection.advice import merge_changes
 from hamgr.protection.servers import count_restarts
 from hamgr.protection.write_probe import FILE, STALL_S
 
@@ -42,6 +43,7 @@ STARTS, DISKS, LOAD = "starts", "disks", "load"  # the rounds
 ROOT = "-uroot -pchange-me"
 OVER_SOCKET = make_shell_probe(f"exec mariadb-admin {ROOT} status", periodSeconds=10)
 OVER_TCP = make_shell_probe(f"exec mariadb-admin -h127.0.0.1 {ROOT} ping", periodSeconds=10)
+MISSING_PROGRAM = {"exec": {"command": ["no-such-admin", "ping"]}}
 SERVER = {"image": "mariadb:10.11", "env": [PASSWORD], "volumeMounts": [MARIADB_DISK]}
 # As in the official image, initdb runs in the mounted directory itself, which must be empty.
 INIT_IN_PLACE = """
@@ -163,6 +165,38 @@ def test_a_restore_that_outlasts_the_delay_of_its_liveness_probe_loads_every_row
     assert plain < patched == 80
 
 
+@story(STARTS)
+def test_a_liveness_command_that_cannot_run_stops_no_patched_server(stage):
+    """The kubelet ignores such a liveness probe. The same command in a startup probe would never pass."""
+    db = stage.add(MariaDB, "broken-probe", stage.first, patched_by="--fix", livenessProbe=MISSING_PROGRAM)
+    yield [db]
+    (server,) = db.pod["spec"]["containers"]
+    assert ("startupProbe" in server, server["livenessProbe"]["initialDelaySeconds"]) == (False, 3600)
+    stage.await_service(db)
+
+
+@story(STARTS)
+def test_the_status_names_the_startup_probe_of_hamgr_0_7_and_one_patch_replaces_it(stage):
+    db = stage.add(MariaDB, "stale-probe", stage.second, livenessProbe=OVER_TCP | {"initialDelaySeconds": 60})
+    yield [db]
+    name = db.pod["spec"]["containers"][0]["name"]
+    db.change(startupProbe=MISSING_PROGRAM | {"periodSeconds": 2, "failureThreshold": 1801})
+
+    def read_findings():
+        return " ".join(each.text for each in stage.cluster.status().found if each.resource == db.id)
+
+    stage.until(lambda: f"but the startup probe of container {name} keeps" in read_findings(), "the probe is named")
+    stage.report(read_findings())
+    assert "recovering" not in read_findings()
+
+    server = {"name": name, "startupProbe": None, "livenessProbe": {"initialDelaySeconds": 3600}}
+    patch = json.dumps({"spec": {"template": {"spec": {"containers": [server]}}}})
+    stage.cluster.kubectl("patch", f"deployment/{db.name}", "-p", patch)
+    stage.await_service(db)
+    stage.until(lambda: not read_findings(), "the status has no finding about it")
+    assert ("startupProbe" in db.pod["spec"]["containers"][0], db.list_lost_keys()) == (False, set())
+
+
 def play_crash_loop(stage, reference, make_objects):
     """The server needs 15 s to start, and its liveness probe allows it 4 s. It has no readiness probe."""
     yield []
@@ -213,11 +247,12 @@ def test_helm_accepts_the_printed_patch_after_the_printed_command(stage):
     cluster.run_plugin(*first.split(), "--yes")
     assert uid_of(cluster.find_user("data-charted")) == old
     deployment["spec"]["strategy"] = patch["spec"]["strategy"]
-    deployment["spec"]["template"]["spec"]["containers"][0] |= patch["spec"]["template"]["spec"]["containers"][0]
+    containers = deployment["spec"]["template"]["spec"]["containers"]
+    containers[0] = merge_changes(containers[0], patch["spec"]["template"]["spec"]["containers"][0])
     deploy()
     live = json.loads(cluster.kubectl("get", "deployment/charted", "--output=json"))["spec"]
     assert live["strategy"] == {"type": "Recreate"}
-    assert "startupProbe" in live["template"]["spec"]["containers"][0]
+    assert live["template"]["spec"]["containers"][0]["livenessProbe"]["initialDelaySeconds"] == 3600
 
 
 @story(STARTS)

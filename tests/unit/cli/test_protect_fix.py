@@ -201,6 +201,16 @@ def test_a_wait_that_times_out_advises_no_restart(world, monkeypatch, running_s,
     assert [word for word in ("undo", "restart", "fence", "delete") if word in str(error)] == []
 
 
+def test_the_price_precedes_the_patch_and_the_undo_precedes_the_wait(world, monkeypatch):
+    monkeypatch.setattr(world.kube, "patch_strategic", lambda *_: set_pod(world, "db-2", is_ready=False))
+    pass_minutes_in_the_wait(monkeypatch)
+    result, _ = run_protect(world, "--yes", "--fix")
+    assert result.exception.code == Exit.TIMEOUT
+    shown = " ".join(result.output.split())
+    places = [shown.index(each) for each in ("hangs in that hour", "patch is applied", "rollout undo", "Waiting for")]
+    assert places == sorted(places)
+
+
 def test_the_wait_lasts_until_the_leader_has_heard_the_server_of_a_ready_pod(world, monkeypatch):
     def hear_after_ten_minutes(minutes):
         if minutes == 10:
@@ -279,7 +289,7 @@ def test_no_restart_is_made_or_printed_while_the_data_directory_is_unclear(world
     for flag in ("--yes", "--dry-run"):
         result, patches = run_protect(world, flag, "--fix")
         assert ("erase the database" in str(result.exception), patches) == (True, [])
-        assert "startupProbe" not in result.output + str(result.exception)
+        assert "livenessProbe" not in result.output + str(result.exception)
     result, (patch,) = run_protect(world, "--yes")
     assert ("--fix" in result.stdout, "spec" in patch) == (False, False)
     world.deployment["metadata"]["annotations"] = {"hamgr.io/data-directory": "/var/lib/postgresql/pgdata"}
@@ -316,13 +326,14 @@ def test_a_stateful_sets_crashing_pod_is_deleted_gracefully_if_it_is_outdated(wo
 def test_a_managed_workload_gets_the_patch_as_yaml_after_the_advice_to_set_recreate(world, change, tool):
     world.deployment["metadata"] |= change
     result, patches = run_protect(world, "--yes", "--fix")
-    assert (f"{tool} manages it" in str(result.exception), "startupProbe:" in str(result.exception)) == (True, True)
+    assert (f"{tool} manages it" in str(result.exception), "livenessProbe:" in str(result.exception)) == (True, True)
     assert patches == []
     summary = next(line for line in run_protect(world, "--yes")[0].stdout.splitlines() if "Not corrected" in line)
     assert summary.index("--recreate` first") < summary.index("--fix --dry-run")
     result, patches = run_protect(world, "--fix", "--dry-run")
     printed = yaml.safe_load(result.stdout)
     assert (printed["kind"], printed["spec"].keys(), patches) == ("Deployment", {"strategy", "template"}, [])
+    assert "# The liveness probe then waits an hour" in result.stdout
     assert result.stdout.startswith(f"# Run `hamgr protect {world.name} --recreate` first")
 
 
@@ -331,10 +342,11 @@ def read_change(patch):
 
 
 def test_only_its_own_flag_adds_the_write_probe_and_it_states_the_price(world):
-    assert "livenessProbe" not in read_change(*run_protect(world, "--yes", "--fix")[1])
+    assert read_change(*run_protect(world, "--yes", "--fix")[1])["livenessProbe"] == {"initialDelaySeconds": 3600}
     result, (patch,) = run_protect(world, "--yes", "--write-probe")
     assert "d=/var/lib/mysql;" in read_change(patch)["livenessProbe"]["exec"]["command"][2]
-    assert read_change(patch)["startupProbe"]["exec"] == PING["exec"]
+    assert "startupProbe" not in read_change(patch)
+    assert "a disk that hangs also goes unseen in that hour" in " ".join(result.output.split())
     assert result.output.index("the kubelet kills the server") < result.output.index("The patch is applied")
 
 

@@ -51,17 +51,39 @@ def test_a_pod_whose_probes_allow_ten_minutes_gets_no_patch(probes):
 
 
 @pytest.mark.parametrize("test", [TCP, PING, SOCKET, {"httpGet": {"port": 80}}])
-def test_a_liveness_probe_gets_a_startup_probe_with_its_own_test_and_stays_as_it_is(test):
+def test_a_liveness_probe_alone_gets_an_hours_delay_and_no_probe_is_added(test):
     liveness = test | {"initialDelaySeconds": 30}
-    assert list_codes(make_workload(livenessProbe=liveness)) == ["probe-ends-start"]
-    startup = test | {"periodSeconds": 2, "failureThreshold": 1801}
-    assert apply_fix(livenessProbe=liveness) == {"livenessProbe": liveness, "startupProbe": startup}
+    (finding,) = advise(make_workload(livenessProbe=liveness))
+    assert finding.code == "probe-ends-start"
+    assert "a server that hangs in that hour is not restarted" in finding.text
+    assert "mariadb-admin" not in finding.text
+    assert apply_fix(livenessProbe=liveness) == {"livenessProbe": test | {"initialDelaySeconds": 3600}}
+
+
+@pytest.mark.parametrize("image", ["postgres:17", "redis:7"])
+def test_a_tcp_startup_probe_is_not_relied_on_if_the_port_opens_before_the_recovery(image):
+    probes = {"startupProbe": TCP | {"failureThreshold": 1000}, "livenessProbe": {"exec": {"command": ["check"]}}}
+    (change,) = combine_patches(make_workload(image=image, **probes))[1]["template"]["spec"]["containers"]
+    assert change == {"name": "main", "livenessProbe": {"initialDelaySeconds": 3600}}
+
+
+def test_mariadbs_healthcheck_needs_the_port_without_being_told_to_connect():
+    startup = {"exec": {"command": ["healthcheck.sh", "--innodb_initialized"]}, "failureThreshold": 100}
+    assert list_codes(make_workload(startupProbe=startup, livenessProbe=TCP)) == []
+
+
+@pytest.mark.parametrize("script", ["ping_liveness_local.sh", "ping_liveness_local_and_master.sh"])
+def test_the_liveness_script_of_bitnamis_redis_ends_no_start(script):
+    liveness = {"exec": {"command": ["/bin/bash", "-ec", f"/health/{script} 5"]}, "initialDelaySeconds": 20}
+    assert list_codes(make_workload(image="bitnami/redis:7.4", livenessProbe=liveness)) == []
 
 
 def test_a_startup_probe_keeps_its_delay_and_period_and_gets_a_higher_threshold():
     startup = PING | {"initialDelaySeconds": 75, "periodSeconds": 30}
     expected = {"startupProbe": startup | {"failureThreshold": 121}, "livenessProbe": TCP}
     assert apply_fix(startupProbe=startup, livenessProbe=TCP) == expected
+    (finding,) = advise(make_workload(startupProbe=startup, livenessProbe=TCP))
+    assert "hangs in that hour" not in finding.text
 
 
 @pytest.mark.parametrize("threshold", [3, 1000])
@@ -97,13 +119,12 @@ def test_the_old_probe_is_removed_and_its_possible_losses_are_named():
 
 def test_a_command_that_the_old_probe_had_wrapped_is_restored_with_the_longer_timeout():
     patched = apply_fix(livenessProbe=make_old_probe("/data", wrapped=PING["exec"]["command"]))
-    assert patched["livenessProbe"] == PING | {"timeoutSeconds": 10}
-    assert patched["startupProbe"]["exec"] == PING["exec"]
+    assert patched == {"livenessProbe": PING | {"timeoutSeconds": 10, "initialDelaySeconds": 3600}}
 
 
 def test_a_users_own_probe_that_writes_stays():
     own = {"exec": {"command": ["sh", "-c", "dd if=/dev/zero of=/data/.hamgr-probe count=1"]}}
-    assert apply_fix(livenessProbe=own)["livenessProbe"] == own
+    assert apply_fix(livenessProbe=own)["livenessProbe"]["exec"] == own["exec"]
 
 
 @pytest.mark.parametrize(
