@@ -256,6 +256,7 @@ def fill(device: str) -> None:
                 with suppress(OSError):  # ENOSPC: then in smaller pieces
                     while True:
                         os.posix_fallocate(filler, os.fstat(filler).st_size, size)
+            os.fsync(filler)  # or a detach would free the space
         finally:
             os.close(filler)
 
