@@ -26,8 +26,8 @@ _OVER_TCP = {
     MYSQL: re.compile(r"""(?<![\w-])(-h ?|--host[= ])["']?(?!localhost)[\w$]|--protocol[= ](?i:tcp)|--connect(?!\S)"""),
     POSTGRES: re.compile(r"""(?<![\w-])(-h ?|--host[= ]|host=|PGHOST=)["']?[\w$]|postgres(ql)?://\w"""),
 }
-# MariaDB's own script tests the network whichever of its tests is named.
-_HEALTHCHECK = re.compile(r"(?<![\w.-])healthcheck\.sh\b.* --(innodb_|galera_|replication|mariadbupgrade)")
+# MariaDB's own script tests the network whichever of its tests is named, unless it is told not to.
+_HEALTHCHECK = re.compile(r"healthcheck\.sh(?!.*--no-connect).* --(innodb_|galera_|replication|mariadbupgrade)")
 # The script of Bitnami's Redis and Valkey charts passes while the server loads its data.
 _ACCEPTS_LOADING = re.compile(r"/ping_liveness_local(_and_(master|primary))?\.sh\b")
 

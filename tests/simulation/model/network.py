@@ -13,6 +13,7 @@ from pydantic_core import to_json
 from hamgr.alerts.sender import AlertSender
 from hamgr.controller.protection.pod_dials import PodDials
 from hamgr.controller.protection.pod_networks import PodNetworks
+from hamgr.controller.protection.unready_dials import UnreadyDials
 from hamgr.daemon import heartbeats, mounts, wiring
 from hamgr.heartbeat.exchange import Exchange
 from hamgr.heartbeat.message import seal, unseal
@@ -79,6 +80,7 @@ class Network:
         Exchange._answer_until, heartbeats.ask = _answer_heartbeats, self._ask_for_heartbeat
         kubelets.dial_port = self._dial_kubelet
         PodDials.__init__.__defaults__ = PodNetworks.__init__.__defaults__ = (self._dial_pod,)
+        UnreadyDials.__init__.__defaults__ = (self._dial_pod,)
         AlertSender.tell, AlertSender.is_selected = lambda _, event: self.on_alert(event), lambda *_: True
         # This thread polls a pipe. In the light profile, only `hamgr report` and drills have questions for it.
         mounts.MountReporter._answer_for_long = lambda reporter, _: reporter._stop.wait()

@@ -156,6 +156,15 @@ def test_a_startup_probe_that_kills_an_answering_server_gets_no_advice_to_wait_l
     assert ("--fix" in world.read_status(), world.list_moves()) == (False, [])
 
 
+@pytest.mark.parametrize("said", ['command timed out: "ping" timed out after 1s', 'command "ping" timed out'])
+def test_a_liveness_probes_timeout_is_noticed_in_the_words_of_each_kubelet(world, said):
+    world.probes.run_once = lambda: None
+    world.pass_time(30)
+    world.add_event("Unhealthy", f"Liveness probe failed: {said}")
+    world.pass_time()
+    assert [each.code for each in world.list_findings()] == ["probe-timed-out"]
+
+
 def test_postgres_that_says_starting_up_is_down_but_stays_on_a_broken_node(world):
     world.said = Heard.STARTING
     world.run_server(restarts=1)

@@ -70,6 +70,8 @@ def test_a_tcp_startup_probe_is_not_relied_on_if_the_port_opens_before_the_recov
 def test_mariadbs_healthcheck_needs_the_port_without_being_told_to_connect():
     startup = {"exec": {"command": ["healthcheck.sh", "--innodb_initialized"]}, "failureThreshold": 100}
     assert list_codes(make_workload(startupProbe=startup, livenessProbe=TCP)) == []
+    startup["exec"]["command"].insert(1, "--no-connect")
+    assert list_codes(make_workload(startupProbe=startup, livenessProbe=TCP)) == ["probe-ends-start"]
 
 
 @pytest.mark.parametrize("script", ["ping_liveness_local.sh", "ping_liveness_local_and_master.sh"])
