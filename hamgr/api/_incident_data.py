@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from hamgr.api._data_verdict import DataVerdict
@@ -20,6 +20,10 @@ from hamgr.api.status import FenceStatus, some_of
 
 _OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
 _NO_LOSS = "acknowledged write can have been lost, provided that the server syncs each commit to disk"
+_NO_CLAIM = (
+    "No claim keeps the files of {}: those of a replaced pod are lost, and its process may have kept running during a "
+    "partition."
+)
 _CHECK = "Check the data for lost writes."
 _DOUBTS = {  # the worst comes first
     DataVerdict.OUTSIDE_CLAIM: "Data may be lost: {} keeps its database outside its claim, so a restart erases it.",
@@ -36,29 +40,41 @@ _DOUBTS = {  # the worst comes first
 def describe_data(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """Return a sentence about acknowledged writes, and whether it excludes a loss."""
     text, is_certain = _describe_proofs(story, outages, readings)
+    diskless = _list_diskless(story)
     unsynced = {}  # by workload: the setting with which it loses commits
     for noted in (*story.of(WORKLOAD_UP), *story.of(WORKLOAD_DOWN)):
         if noted.event.data.get("unsynced"):
             unsynced[noted.event.resource] = str(noted.event.data["unsynced"])
-    if not unsynced:
+    if not unsynced and not diskless:
         return text, is_certain
 
+    # A proof is about disks and synced commits, so it must name the workloads for which it holds.
+    interrupted = {outage.resource for outage in outages}
+    warnings = [_warn_of_unsynced(story, unsynced)] if unsynced else []
+    if diskless:
+        warnings.append(_NO_CLAIM.format(some_of(sorted(diskless))))
+    others = sorted(interrupted - diskless - unsynced.keys())
+    if is_certain and others:
+        return " ".join([f"For {some_of(others)}: {text}", *warnings]), False
+    is_doubted = not is_certain and (interrupted - diskless or _doubt_workloads(story, outages))
+    return " ".join([text, *warnings] if is_doubted else warnings), False
+
+
+def _list_diskless(story: Story) -> set[str]:
+    return {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}
+
+
+def _warn_of_unsynced(story: Story, unsynced: Mapping[str, str]) -> str:
     of_nodes = [fence for fence in story.fences if fence.outcome == "succeeded" and "/" not in fence.target]
     has_lost_node = any(unsynced.keys() & fence.workloads for fence in of_nodes)
     unless = "" if has_lost_node else ", unless the server kept running or stopped cleanly"
-    warning = f"Writes may be lost in {some_of(sorted(unsynced))}{unless}. {'. '.join(unsynced.values())}."
-    if not is_certain:
-        return f"{text} {warning}", False
-    with_disks = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims")}
-    if others := with_disks - unsynced.keys():
-        return f"{warning} For {some_of(sorted(others))}: {text}", False
-    return warning, False
+    return f"Writes may be lost in {some_of(sorted(unsynced))}{unless}. {'. '.join(unsynced.values())}."
 
 
 def describe_verdict(workload: str, verdict: DataVerdict) -> str:
     """Return a sentence for an outage of which nothing is left but its verdict."""
     if verdict is DataVerdict.NO_DISK:
-        return f"No disk was moved: {workload} has none."
+        return _NO_CLAIM.format(workload)
     return _DOUBTS.get(verdict, "No two pods of {} wrote to its disk together.").format(workload)
 
 
@@ -67,10 +83,6 @@ def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence
     if doubt := _doubt_workloads(story, outages):
         return doubt, False
 
-    diskless = {noted.event.resource for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("claims") == []}
-    if diskless and diskless >= {outage.resource for outage in outages}:
-        text = f"No disk was moved: {some_of(sorted(diskless))} has none. Files in the old pod are lost"
-        return f"{text}, and its process may have kept running during a partition.", False
     if not outages and not story.fences:
         return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
 
@@ -84,7 +96,7 @@ def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence
         return f"{text} {promise}", False
 
     # A workload gets its verdict only when its outage ends.
-    stateful = {noted.event.resource for noted in story.of(WORKLOAD_DOWN)} - diskless
+    stateful = {noted.event.resource for noted in story.of(WORKLOAD_DOWN)} - _list_diskless(story)
     if down := sorted(stateful.intersection(_list_still_down(outages))):
         return f"Not confirmed yet: the outage of {some_of(down)} has not ended.", False
 

@@ -13,7 +13,7 @@ ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
-COMMITS_UNSYNCED = "commits-unsynced"
+COMMITS_UNSYNCED, LOSS_NOT_ACCEPTED, SYNC_UNSEEN = "commits-unsynced", "loss-not-accepted", "commit-sync-unseen"
 START_KILLED = "start-killed"
 NODE_UNHEARD = "node-unheard"
 DATA_OUTSIDE_CLAIM, DATA_UNSURE = "data-outside-claim", "data-directory-unsure"
@@ -80,7 +80,10 @@ _OBSTACLES = {
     "attacher-dies-with-node": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
     "platform-pod-dies-with-node": Code(WARNING, WAIT, "Run a second replica, or let hamgr replace its pod"),
     "attacher-lost": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
-    DATA_OUTSIDE_CLAIM: Code(WARNING, NO, "Take a dump before any restart, then correct the mount", refuses=True),
+    DATA_OUTSIDE_CLAIM: Code(
+        WARNING, NO, "Check the server's directory; if no claim has it, take a dump", refuses=True
+    ),
+    LOSS_NOT_ACCEPTED: Code(WARNING, NO, "Make the server sync its commits, or run `hamgr protect NAME --accept-loss`"),
     "disk-attached-twice": Code(CRITICAL, NO, "Detach the disk from the other node, and stop trusting its driver"),
     "disk-doomed": Code(CRITICAL, NO, "Keep the data with the reclaim policy Retain, and create a new claim"),
     "driver-untrusted": Code(WARNING, NO, _FENCE_POWER, refuses=True),

@@ -57,8 +57,10 @@ def is_port_still_closed(config: KubeConfig, workload: Workload, pod: Obj) -> bo
     """
     if not is_ready(pod) or count_restarts(pod) or is_probed_over_network(pod):
         return False
-    sql_servers = {each.container for each in workload.read_disks(pod).list_directories()}
-    server = next((each for each in list_main_containers(pod) if each.name in sql_servers), None)
+    main = workload.find_main_container(pod)
+    if main is None or not main.is_sql_server:
+        return False
+    server = next((each for each in list_main_containers(pod) if each.name == main.name), None)
     if server is None or server.running_since is None or time.time() - server.running_since > LONG_START_S:
         return False
     open_ports = list_open_ports(config, workload.namespace, pod, server.name)

@@ -12,7 +12,7 @@ from typing import Any
 
 import click
 
-from hamgr.api.codes import DATA_OUTSIDE_CLAIM
+from hamgr.api.codes import DATA_OUTSIDE_CLAIM, LOSS_NOT_ACCEPTED
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Cleanup, Drill, EndDrill, Probe, Probed, Sample
 from hamgr.api.wire import from_value
@@ -150,7 +150,7 @@ def _check(ctx: click.Context, fault: str, what: str, level: str, window: float)
 def _require_whole(store: Store) -> int:
     """The fencing token of who leads. Raises CommandError."""
     doc = fetch_checked(store)
-    if at_risk := next((each.text for each in doc.found if each.code == DATA_OUTSIDE_CLAIM), ""):
+    if at_risk := next((each.text for each in doc.found if each.code in (DATA_OUTSIDE_CLAIM, LOSS_NOT_ACCEPTED)), ""):
         raise CommandError(f"cannot start a drill: {at_risk}", Exit.UNAVAILABLE)
     line, code = render_oneline(doc)
     if code:

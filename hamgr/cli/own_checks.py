@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
 
-from hamgr.api.codes import COMMITS_UNSYNCED, DATA_UNSURE, YES, look_up
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_UNSURE, LOSS_NOT_ACCEPTED, YES, look_up
 from hamgr.api.status import Finding
 from hamgr.cli.connection import Target
 from hamgr.doctor.next_pod import INCONCLUSIVE, rehearse_next_pod
@@ -39,6 +39,6 @@ def _rehearse(kube: Kube, name: str, known_texts: set[str]) -> Iterator[Finding]
     problems = (each for each in found if look_up(each.code).answer != YES or each.code == COMMITS_UNSYNCED)
     for finding in (each for each in problems if each.text not in known_texts):
         yield replace(finding, text=f"{finding.text}. This was found with your rights; hamgrd does not see it")
-    if all(each.code in (COMMITS_UNSYNCED, DATA_UNSURE) for each in found):
+    if all(each.code in (COMMITS_UNSYNCED, DATA_UNSURE, LOSS_NOT_ACCEPTED) for each in found):
         text = f"with your rights, a dry run has admitted the next pod of {name}, and its Secrets exist"
         yield Finding("rehearsed-by-caller", text, resource=name)

@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.adoption.workload import Patch
+from hamgr.api.codes import LOSS_NOT_ACCEPTED
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import StatusDoc, WorkloadStatus, some_of
@@ -50,7 +51,8 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
-from hamgr.protection.replacement import describe_failover_price
+from hamgr.protection.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
+from hamgr.protection.replacement import FAILOVER_LOSES, describe_failover_price
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
     ANNOTATION_UNPROTECTED,
@@ -127,14 +129,21 @@ def _is_listed(name: str, status: StatusDoc) -> bool:
 def _await_verdicts(store: Store, labelled: Sequence[Examination]) -> dict[str, Verdict]:
     """Wait until the leader has seen the labels, and has checked the workloads. Raises CommandError."""
     names = [each.name for each in labelled]
-    if not _await_status(store, lambda status: all(_is_listed(name, status) for name in names)):
+    accepting = {each.name for each in labelled if each.unaccepted_loss}
+
+    def is_shown(status: StatusDoc) -> bool:
+        """A loss that the patch has accepted is no obstacle once the leader has seen the annotation."""
+        is_outdated = any(each.code == LOSS_NOT_ACCEPTED and each.resource in accepting for each in status.found)
+        return not is_outdated and all(_is_listed(name, status) for name in names)
+
+    if not _await_status(store, is_shown):
         have = "has" if len(names) == 1 else "have"
         text = f"{some_of(names)} {have} the label, but hamgr's leader has not confirmed it: see `hamgr status`"
         raise CommandError(text, Exit.TIMEOUT)
 
     notice = f"The label is set. Waiting up to {_NOTICE_S:g} s for dry runs and an image pull."
     status = fetch_checked(store, names.__contains__, _NOTICE_S, notice)
-    status = status.with_more(finding for each in labelled for finding in each.own)
+    status = status.with_more(one for each in labelled for one in each.own if one.code != LOSS_NOT_ACCEPTED)
     listed = {each.id: each for each in status.protected}
     verdicts = Verdicts(status)
     return {name: verdicts.judge_workload(listed.get(name, WorkloadStatus(name))) for name in names}
@@ -216,6 +225,8 @@ def _examine(kube: Kube, where: Target, store: Store | None, offer: Fix, *, allo
 
 def _make_patch(offer: Fix, changes: Changes, *, allow_replicas: bool = False) -> Patch:
     annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
+    if changes.accepts_loss:
+        annotations[ANNOTATION_ACCEPT_LOSS] = "true"
     annotations |= dict.fromkeys(annotations_of(offer.obj).keys() & {ANNOTATION_UNPROTECTED})
     metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
     spec = (RECREATE if changes.sets_strategy else {}) | (offer.spec if changes.has_patch else {})
@@ -232,6 +243,7 @@ class _Options:
     recreate: bool
     fix: bool
     full: bool
+    accept_loss: bool
 
 
 def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, options: _Options) -> int:
@@ -248,6 +260,7 @@ def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, option
 
     changes, may_offer_recreate = _choose_changes(examined, options)
     _say(render_short_checks(examined) if is_short else render_checks(examined, changes.list_corrected(offer)))
+    _say(FAILOVER_LOSES)
     _say(describe_failover_price(name, offer.pods))
     if options.dry_run:
         if is_short and not options.fix:
@@ -257,6 +270,9 @@ def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, option
         return _report(options.output, text, workload=name, patch=patch.body)
 
     assert store is not None
+    if examined.unaccepted_loss and not changes.accepts_loss:
+        _ask_for_consent(name, options)
+        changes = replace(changes, accepts_loss=True)
     if changes.has_patch:
         _say(offer.describe())
     if question := changes.ask(offer):
@@ -281,6 +297,16 @@ def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, option
     return _report(options.output, text, workload=name, protected=True, verdict=verdict.to_value(), fixed=fixed)
 
 
+def _ask_for_consent(name: str, options: _Options) -> None:
+    """Raises CommandError unless the user accepts the loss on a terminal. --yes is no answer to this question."""
+    question = f"Let {name} fail over, although each failover can lose writes that it has acknowledged?"
+    if options.yes or not sys.stdin.isatty() or not click.confirm(question, err=True):
+        raise CommandError(
+            f"cannot protect {name}: a failover could lose acknowledged writes. Correct the settings above, or pass "
+            "--accept-loss. Nothing was changed"
+        )
+
+
 def _add_workload(status: StatusDoc, name: str) -> StatusDoc:
     """Return the status as it is once the workload is protected, as far as the choice of the output needs it."""
     return replace(status, protected=(*status.protected, WorkloadStatus(name)))
@@ -293,13 +319,15 @@ def _choose_changes(examined: Examination, options: _Options) -> tuple[Changes, 
     may_recreate = _may_set_recreate(offer.kind, offer.obj, offer.name, is_asked=options.recreate)
     if options.fix:
         offer.check(is_dry_run=options.dry_run)
+    wants_recreate = options.recreate or (not is_diskless and (options.fix or options.yes))  # the question's default
     changes = Changes(
         adds_label=labels_of(offer.obj).get(LABEL_PROTECT) != "true",
         allows_replicas=options.allow_replicas and annotations_of(offer.obj).get(ANNOTATION_REPLICAS) != "true",
-        sets_strategy=may_recreate and (options.recreate or (options.fix and not is_diskless)),
+        sets_strategy=may_recreate and wants_recreate,
         has_patch=options.fix and bool(offer.codes),
+        accepts_loss=options.accept_loss and not has_accepted_loss(annotations_of(offer.obj)),
     )
-    return changes, may_recreate and not (changes.sets_strategy or options.yes or is_diskless)
+    return changes, may_recreate and not (changes.sets_strategy or is_diskless)
 
 
 def _protect_all(kube: Kube, where: Target, stack: ExitStack, namespace: str, options: _Options) -> int:
@@ -358,6 +386,12 @@ def _apply_labels(kube: Kube, patches: Mapping[str, Patch]) -> None:
     help="Accept that a fenced replica of a StatefulSet may still run, without its disk, beside its replacement.",
 )
 @click.option(
+    "--accept-loss",
+    is_flag=True,
+    help="Accept that a failover loses the latest writes of a server that does not sync them, or all data of a Redis "
+    "without a claim. --yes does not.",
+)
+@click.option(
     "--recreate",
     is_flag=True,
     help="Also set a Deployment's strategy to Recreate, so that an upgrade never has two pods on its disk.",
@@ -389,6 +423,7 @@ def protect(
     write_probe: bool = False,
     is_for_all: bool = False,
     full: bool = False,
+    accept_loss: bool = False,
 ) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
@@ -397,11 +432,17 @@ def protect(
     """
     if is_for_all == bool(workload):
         raise click.UsageError("name either one workload, as in deployment/NAME, or pass --all", ctx)
-    more = {"--fix": fix, "--write-probe": write_probe, "--recreate": recreate, "--allow-replicas": allow_replicas}
+    more = {
+        "--fix": fix,
+        "--write-probe": write_probe,
+        "--recreate": recreate,
+        "--allow-replicas": allow_replicas,
+        "--accept-loss": accept_loss,
+    }
     if is_for_all and (flags := [flag for flag, is_given in more.items() if is_given]):
         raise click.UsageError(f"--all only sets the label. Use {flags[0]} for one workload at a time", ctx)
 
-    options = _Options(yes, dry_run, allow_replicas, output, recreate, fix or write_probe, full)
+    options = _Options(yes, dry_run, allow_replicas, output, recreate, fix or write_probe, full, accept_loss)
     where = target(ctx) or Target()
     with open_as_user(where) as kube, ExitStack() as stack:
         if is_for_all:
@@ -432,7 +473,7 @@ def unprotect(ctx: click.Context, /, *, workload: str, namespace: str, yes: bool
     """
     with open_as_user(target(ctx)) as kube:
         kind, obj, name = _read_object(kube, workload, namespace)
-        annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: None}
+        annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: None, ANNOTATION_ACCEPT_LOSS: None}
         metadata = {"labels": {LABEL_PROTECT: None}, "annotations": annotations}
         patch, has_label = (
             Patch(kind, name_of(obj), namespace_of(obj), {"metadata": metadata}),

@@ -19,6 +19,7 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, PV, PVC, VOLUME_ATTACHMENT, labels_of
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
+from hamgr.protection.replacement import FAILOVER_LOSES
 from hamgr.protection.workloads import LABEL_PROTECT, Workload
 
 _NAMESPACED = (POD, PVC, *WORKLOAD_KINDS)
@@ -88,6 +89,8 @@ def _add_examined(selection: Selection, name: str, examine: Callable[[str], Exam
         return
     if examined.refusals:
         selection.refused[name] = examined.refusals[0].text.removeprefix(f"{name} cannot fail over: ")
+    elif examined.unaccepted_loss:
+        selection.refused[name] = examined.unaccepted_loss.text
     else:
         selection.accepted.append(examined)
 
@@ -95,8 +98,8 @@ def _add_examined(selection: Selection, name: str, examine: Callable[[str], Exam
 def _explain_skip(workload: Workload, cache: Cache) -> str:
     if workload.list_disks(cache):
         return "its claim is protected, or it belongs to hamgr"
-    if found := workload.check_data_directory():
-        return found.text
+    if why := workload.explain_data_outside_claim():
+        return why
     if workload.is_diskless(cache):
         return f"it has no claim. To protect it anyway: `hamgr protect {workload.id}`"
     return "it has no claim"
@@ -114,6 +117,7 @@ def list_plan(selection: Selection) -> Iterator[str]:
         yield "These can be protected:"
         yield from (f"  {name}" for name in selection.names)
         yield from list_problems(each for each in selection.findings if not is_correctable(each))
+        yield FAILOVER_LOSES
 
 
 def list_results(selection: Selection, verdicts: Mapping[str, Verdict]) -> Iterator[str]:

@@ -9,7 +9,7 @@ from functools import cached_property
 import click
 import yaml
 
-from hamgr.api.codes import DATA_OUTSIDE_CLAIM
+from hamgr.api.codes import DATA_AT_RISK, DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
@@ -39,7 +39,8 @@ from hamgr.protection.advice import (
     explain_old_losses,
     has_delay_price,
 )
-from hamgr.protection.data_directory import ANNOTATION_DIRECTORY, GetConfigMap
+from hamgr.protection.data_directory import ANNOTATION_DIRECTORY
+from hamgr.protection.main_server import GetConfigMap
 from hamgr.protection.start_probes import DELAY_PRICE
 from hamgr.protection.workloads import Workload
 from hamgr.protection.write_probe import list_old_files, make_write_probe
@@ -105,7 +106,8 @@ class Fix:
     @cached_property
     def _data_risk(self) -> Finding | None:
         """A doubt about the data directory ends no failover, but it does forbid a restart that nobody needs."""
-        return self._workload.check_data_directory(self.get_config_map)
+        found = self._workload.check_data(self.get_config_map)
+        return next((each for each in found if each.code in DATA_AT_RISK), None)
 
     @property
     def _needs_strategy(self) -> bool:
@@ -125,11 +127,11 @@ class Fix:
 
     def _offer_write_probe(self) -> Iterator[tuple[str, Obj]]:
         """Raises CommandError if the workload cannot have the probe."""
-        disks = self._workload.read_disks(self._workload.template, self.get_config_map)
-        directories = {each.container: each.path for each in disks.list_directories() if each.is_kept}
-        server = next((each for each in self._workload.list_servers() if each.name in directories), None)
+        main = self._workload.find_main_container(self._workload.template, self.get_config_map)
+        directory = self._workload.locate_data(main) if main else None
+        server = next((each for each in self._workload.list_servers() if main and each.name == main.name), None)
         refusal = f"cannot add a write probe to {self.name}"
-        if server is None:
+        if server is None or directory is None or not directory.is_kept:
             raise CommandError(
                 f"{refusal}: hamgr finds no MariaDB, MySQL or PostgreSQL with its data on a claim. If it has one, "
                 f"name its data directory in the annotation {ANNOTATION_DIRECTORY}. Nothing was changed"
@@ -140,7 +142,7 @@ class Fix:
                 f"{refusal}: that would replace the liveness probe of container {server.name}, which is no command. "
                 "Remove that probe first, or turn it into a command. Nothing was changed"
             )
-        if (probe := make_write_probe(server, directories[server.name])) is None:
+        if (probe := make_write_probe(server, directory.path)) is None:
             raise CommandError(f"{refusal}: hamgr does not know whether its image has a shell. Nothing was changed")
         if any(present.get(key) != value for key, value in probe.items()):
             # The delay is left out, because the same patch may raise it.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 
-from hamgr.api.codes import COMMITS_UNSYNCED, YES
+from hamgr.api.codes import COMMITS_UNSYNCED, LOSS_NOT_ACCEPTED, YES
 from hamgr.api.requests import Diagnosis
 from hamgr.api.status import CRITICAL, Finding
 from hamgr.api.verdict import Verdict
@@ -14,6 +14,7 @@ from hamgr.cli.render.diagnosis import render_diagnosis
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.short_doctor import is_correctable, list_problems, state_verdicts
 from hamgr.protection.advice import ROLLING_UPDATE
+from hamgr.protection.data_safety import ANNOTATION_ACCEPT_LOSS
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, LABEL_PROTECT
 
 
@@ -35,6 +36,11 @@ class Examination:
         found = [each for each in self.diagnosis.findings if each.severity == CRITICAL]
         return [each for each in found if each.code == "rights-missing"] or found
 
+    @property
+    def unaccepted_loss(self) -> Finding | None:
+        """The finding for which it fails over only with its owner's consent, if it lacks that."""
+        return next((each for each in self.diagnosis.findings if each.code == LOSS_NOT_ACCEPTED), None)
+
 
 @dataclass(frozen=True)
 class Changes:
@@ -44,6 +50,7 @@ class Changes:
     allows_replicas: bool = False
     sets_strategy: bool = False
     has_patch: bool = False
+    accepts_loss: bool = False
 
     def list_corrected(self, fix: Fix) -> list[str]:
         """Return the codes of the findings that end with these changes."""
@@ -55,6 +62,8 @@ class Changes:
         settings = [f"the label {LABEL_PROTECT}=true"] if self.adds_label else []
         if self.allows_replicas:
             settings.append(f"the annotation {ANNOTATION_REPLICAS}=true")
+        if self.accepts_loss:
+            settings.append(f"the annotation {ANNOTATION_ACCEPT_LOSS}=true")
         if self.sets_strategy and not (self.has_patch and "strategy" in fix.spec):
             settings.append("the strategy Recreate")
         if not settings:
@@ -125,6 +134,8 @@ def select_new_reasons(verdict: Verdict, shown: Collection[Finding]) -> list[Fin
 
 def _advise_manifest(changes: Changes) -> Iterator[str]:
     added = [f'the label {LABEL_PROTECT}: "true"'] if changes.adds_label else []
+    if changes.accepts_loss:
+        added.append(f'the annotation {ANNOTATION_ACCEPT_LOSS}: "true"')
     if changes.has_patch or changes.sets_strategy:
         added.append("the patch" if changes.has_patch else "the strategy Recreate")
     if added:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Generic, NamedTuple, TypeVar
 
-from hamgr.api.codes import COMMITS_UNSYNCED, DATA_AT_RISK, YES, look_up
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_AT_RISK, LOSS_NOT_ACCEPTED, SYNC_UNSEEN, YES, look_up
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
 from hamgr.cluster.footprint import holds_disk
@@ -24,7 +24,6 @@ from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
 from hamgr.protection.advice import withhold_restart
-from hamgr.protection.commit_sync.check import SYNC_UNSEEN
 from hamgr.protection.replacement import report_destinations
 
 VOLUME_UNUSABLE = "volume-unusable"
@@ -200,7 +199,7 @@ def run_checks(facts: Facts, checks: Iterable[Check[Facts]]) -> list[CheckResult
 
 def group_dry_runs(found: Sequence[Finding], skipped: str = "") -> list[CheckResult]:
     """Return the results of the dry runs. They also read a database's settings, which get their own heading."""
-    of_commits = tuple(each for each in found if each.code in (COMMITS_UNSYNCED, SYNC_UNSEEN))
+    of_commits = tuple(each for each in found if each.code in (COMMITS_UNSYNCED, LOSS_NOT_ACCEPTED, SYNC_UNSEEN))
     of_data = tuple(each for each in found if each.code in DATA_AT_RISK)
     admission = CheckResult(ADMISSION, tuple(each for each in found if each not in of_commits + of_data), skipped)
     settings = (CheckResult("synced commits", of_commits), CheckResult("data directory", of_data))

@@ -6,7 +6,6 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from hamgr.advice import choose_advice
-from hamgr.api.codes import DATA_OUTSIDE_CLAIM
 from hamgr.api.status import Finding
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.doctor.facts import Facts
@@ -19,8 +18,7 @@ from hamgr.kube.pods import is_ready
 
 def check_protected_fences(facts: Facts) -> Iterator[Finding]:
     for workload in facts.protected_workloads:
-        if text := workload.explain_data_outside_claim():
-            yield Finding(DATA_OUTSIDE_CLAIM, text, resource=workload.id)
+        yield from workload.manifest_obstacles
     for subject in facts.protected:
         for code, why in dict.fromkeys(_find_obstacles(facts, subject)):
             yield Finding(code, f"{subject.id} cannot fail over: {why}", resource=subject.id)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 
+from hamgr.api.codes import SYNC_UNSEEN
 from hamgr.api.status import Finding, some_of
 from hamgr.kube.admission import find_policy, is_by_admission
 from hamgr.kube.errors import AlreadyExists, Forbidden, KubeError, NotFound
@@ -28,7 +29,6 @@ from hamgr.kube.quota import fits_quota
 from hamgr.kube.references import missing_reference
 from hamgr.kube.volumes import claims_of_set
 from hamgr.kube.webhooks import POLICY
-from hamgr.protection.commit_sync.check import SYNC_UNSEEN, check_commit_sync
 from hamgr.protection.workloads import Workload
 
 NOT_REHEARSED, SECRETS_UNSEEN, UNSURE = "not-rehearsed", "secrets-unseen", "rehearsal-unsure"
@@ -90,14 +90,12 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
     if unread:
         text = f"{some_of(list(unread))}, which the next pod of {name} needs, is not checked: hamgrd may not read it"
         yield Finding(SECRETS_UNSEEN, text, resource=name)
-    pods = (*workload.list_server_pods(), pod)
 
     def get_config_map(wanted: str) -> Obj | None:
         return read(CONFIG_MAP, wanted, workload.namespace)
 
-    yield from check_commit_sync(name, pods, get_config_map)
-    if not workload.explain_data_outside_claim():  # what the manifest alone shows is reported with the fences
-        yield from filter(None, [workload.check_data_directory(get_config_map)])
+    known = {each.code for each in workload.manifest_obstacles}  # those are reported with the fences
+    yield from (each for each in workload.check_data(get_config_map) if each.code not in known)
 
 
 def _report_refusal(kube: Kube, workload: Workload, error: KubeError) -> Finding:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from hamgr.api.codes import NOT_CHECKED
+from hamgr.api.codes import NOT_CHECKED, SYNC_UNSEEN
 from hamgr.api.requests import Candidate, CheckProtection, CheckResult, Diagnosis
 from hamgr.api.status import Finding, some_of
 from hamgr.cluster.default_file import make_default_text
@@ -41,7 +41,6 @@ from hamgr.kube.platform_pods import KNOWN
 from hamgr.kube.unfit_nodes import UNFIT_LABELS
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.commit_sync.check import SYNC_UNSEEN
 from hamgr.store.config import StoreConfig
 
 OLDEST_KUBERNETES = (1, 30)

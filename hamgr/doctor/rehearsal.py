@@ -9,7 +9,7 @@ from functools import partial
 from math import inf
 
 from hamgr.advice import advise_new_manifest
-from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, DATA_UNSURE
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, DATA_UNSURE, LOSS_NOT_ACCEPTED
 from hamgr.api.status import Finding, some_of
 from hamgr.doctor.next_pod import INCONCLUSIVE, REFUSALS, UNSURE, is_lack_of_rights, rehearse_next_pod, report_doubt
 from hamgr.doctor.subject import Subject
@@ -52,6 +52,7 @@ CODES = INCONCLUSIVE | {
     COMMITS_UNSYNCED,
     DATA_OUTSIDE_CLAIM,
     DATA_UNSURE,
+    LOSS_NOT_ACCEPTED,
 }
 _WEBHOOKS_S = 5.0
 _STORE_WAITS_S = 3  # for dead webhooks at each write, and still keeps a leader

@@ -31,6 +31,8 @@ def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery
         if foreign := next((pod for pod in users if _is_foreign(pod, workload)), None):
             return reason("shared-claim", pod=name_of(foreign))
         may_stay = not target.ordered and not all(map(pods.has_ended, users))
+        if level.ends_all_pods:  # the machine is off, so the unsynced writes are lost with or without a failover
+            workload = replace(workload, unsynced="")
         if held := explain_hold(workload, target.node, bool(found.node.ready), may_keep_pod=may_stay):
             return held
         if level.ends_all_pods:
@@ -55,6 +57,8 @@ def explain_hold(workload: Protected, node: str, is_node_ready: bool, *, may_kee
     """Return why the workload must not be fenced yet. may_keep_pod: it has a pod there, and no operator insists."""
     if workload.contested:
         return reason("disk-contested", why=workload.contested)
+    if workload.unsynced:
+        return reason("loss-not-accepted", why=workload.unsynced)
     if not may_keep_pod:
         return None
     if workload.keep:

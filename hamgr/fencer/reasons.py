@@ -30,6 +30,7 @@ _TEXTS = {
     "request-hangs": (
         "the Kubernetes API server does not answer the request to {request}; an admission webhook may be down"
     ),
+    "loss-not-accepted": "{why}",
     "disk-contested": "hamgr frees the disk as soon as only one pod is left: {why}",
     "node-returned": "the kubelet of {node} works, so the pod can stay",
     "pod-finalizer": "pod {pod} has the finalizer {finalizer}, which would keep its disk on the dead node",

@@ -108,6 +108,7 @@ class Protected:
     unprovable: why a detach would not prove that it has stopped writing; empty if it would.
     keep: why its replacement cannot start, so that the old pod must stay. wait: why it is fenced only once its node is
     NotReady. An operator's order overrides both.
+    unsynced: which writes a failover could lose without its owner's consent. Only a level that ends all pods takes it.
     contested: why several pods could start on a disk of it. Nothing overrides that.
     shared, dead_nodes: what the fence needs to count those pods again (`hamgr.kube.takers`).
     avoid: sick nodes, which get the fence taint until its replacement has a node.
@@ -125,6 +126,7 @@ class Protected:
     shared: Mapping[str, int] = field(default_factory=dict, hash=False)
     dead_nodes: tuple[str, ...] = ()
     avoid: tuple[str, ...] = ()
+    unsynced: str = ""
 
     @property
     def disks(self) -> list[tuple[str, str]]:

@@ -16,7 +16,6 @@ from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Obj, listed_in, na
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.volumes import written_claims
 from hamgr.kube.workloads import find_parent
-from hamgr.protection.commit_sync.launch import select_databases
 from hamgr.protection.known_images import identify_image
 from hamgr.protection.servers import count_restarts
 from hamgr.protection.start_probes import (
@@ -168,7 +167,7 @@ def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
 
 def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
-    databases = select_databases(spec, [each.spec for each in workload.list_servers()])
+    databases = workload.list_databases()
     # Once the kubelet has restarted a server, more than ten minutes may be what it needs.
     least_start_s = LONG_START_S if any(map(count_restarts, workload.pods)) else SHORT_START_S
     for container in listed_in(spec, "containers"):
@@ -184,7 +183,7 @@ def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
 def _check_stop(container: Obj) -> Iterator[tuple[str, str, Obj]]:
     image = identify_image(container.get("image", ""))
     started = " ".join([container.get("image", ""), *(container.get("command") or ()), *(container.get("args") or ())])
-    ignores_sigterm = _SAFE_WRAPPER.search(started) or (image.is_certain and image.rows[0].ignores_sigterm)
+    ignores_sigterm = _SAFE_WRAPPER.search(started) or image.ignores_sigterm
     if ignores_sigterm and not (container.get("lifecycle") or {}).get("preStop"):
         problem = (
             "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
@@ -244,8 +243,7 @@ def explain_old_losses(container: Obj) -> str:
 
 def _check_versions(workload: Workload) -> Iterator[Finding]:
     """There is no patch: only the owner knows which version has written the data."""
-    spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
-    for container in select_databases(spec, [each.spec for each in workload.list_servers()]):
+    for container in workload.list_databases():
         if identify_image(container.get("image", "")).may_change_version:
             text = (
                 f"{workload.id} runs the image {container['image']}, which has no fixed version, so a restart or a "

@@ -22,7 +22,7 @@ from hamgr.kube.contest_text import explain_contest
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.fit import MOST_DESTINATIONS, Destinations, Forecast, explain_missing_driver
-from hamgr.kube.nodes import FENCED, ready
+from hamgr.kube.nodes import FENCED, is_declared_off, ready
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     NODE,
@@ -106,7 +106,16 @@ class Fenceability:
             shared=dict(shared),
             dead_nodes=self._list_dead_nodes(placement),
             avoid=self._list_avoided(placement) if candidates else (),
+            unsynced=self._explain_missing_consent(placement),
         )
+
+    def _explain_missing_consent(self, placement: Placement) -> str:
+        """On a deleted Node, or a machine that is off, no server is left whose memory a failover could cost."""
+        node = self.cache.get(NODE, placement.node)
+        if node is None or is_declared_off(node):
+            return ""
+        reasons = (each.explain_missing_consent(self.rehearsed.get(each.id, ())) for each in placement.workloads)
+        return next(filter(None, reasons), "")
 
     def _list_avoided(self, placement: Placement) -> tuple[str, ...]:
         """Return the nodes that kube-scheduler could choose in vain. It does not look for a node's CSI plugin."""

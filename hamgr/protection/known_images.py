@@ -1,103 +1,220 @@
-"""What hamgr knows about database images: the one table that all rules about an image read."""
+"""The one table of database servers: how to recognize each, and where its images keep their data."""
 
 from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from functools import lru_cache
 
-MYSQL, POSTGRES, REDIS = "mysql", "postgres", "redis"
-"""The engines. MariaDB counts as MySQL: it has the same options and files."""
-DATABASE_IMAGE = re.compile(r"mariadb|mysql|percona|postgres|postgis|timescale")
-"""Matches any image that may hold an SQL server. Use it only where a wrong guess does no harm."""
-_OFFICIAL, _BITNAMI, _CENTOS = "library", "bitnami(legacy|secure)?", "centos"
+MYSQL, POSTGRES, MONGODB, REDIS = "mysql", "postgres", "mongodb", "redis"
+"""The engines. A fork counts as its original: MariaDB has MySQL's options and files, and Valkey has Redis's."""
 
 
 @dataclass(frozen=True, slots=True)
-class KnownImage:
-    """publisher, name: patterns for the last two parts of the repository.
+class Layout:
+    """Where one family of images keeps its data.
 
-    directory: where the server keeps its data by default. MAJOR stands for the major version.
+    images: a pattern for the PUBLISHER/NAME of the images that are known to have this layout.
+    directory: the server's default. MAJOR stands for the major version.
     volume: the image's VOLUME. containerd mounts a temporary directory there, which hides a claim at a parent path.
     variables: those that move the directory, the strongest first, each with the path that is appended to its value.
-    version_parts: how many numbers a tag needs to stay on one release series.
     majors: the versions to which the row applies.
+    is_common: an image of any other publisher may be a copy of these, or be built on them.
     """
 
-    publisher: str
-    name: str
-    engine: str
+    images: str
     directory: str
     volume: str = ""
     variables: tuple[tuple[str, str], ...] = ()
-    version_parts: int = 1
     majors: range = range(1000)
+    is_common: bool = False
     ignores_sigterm: bool = False
 
     @property
     def is_bitnami(self) -> bool:
-        return self.publisher == _BITNAMI
+        return self.images.startswith(_BITNAMI)
 
 
+@dataclass(frozen=True, slots=True)
+class Engine:
+    """names: a pattern for one word in the last name of its images. programs: a pattern for its server's program.
+
+    question: how to ask a running server for its data directory.
+    version_parts: how many numbers a tag needs to stay on one release series.
+    """
+
+    name: str
+    names: str
+    programs: str
+    port: int
+    question: str
+    layouts: tuple[Layout, ...]
+    version_parts: int = 1
+
+
+_BITNAMI = "bitnami(legacy|secure)?/"
 _MYSQL_HOME, _POSTGRES_HOME = "/var/lib/mysql", "/var/lib/postgresql"
 _PGDATA = (("PGDATA", ""),)
 _BITNAMI_PGDATA = (("POSTGRESQL_DATA_DIR", ""), *_PGDATA, ("POSTGRESQL_VOLUME_DIR", "/data"))
-KNOWN_IMAGES = (
-    KnownImage(_OFFICIAL, "mariadb|mysql", MYSQL, _MYSQL_HOME, _MYSQL_HOME, version_parts=2),
-    KnownImage(
-        _OFFICIAL, "postgres", POSTGRES, f"{_POSTGRES_HOME}/data", f"{_POSTGRES_HOME}/data", _PGDATA, majors=range(18)
+
+
+def _make_bitnami_layout(name: str, below: str = "data", variables: tuple[tuple[str, str], ...] = ()) -> Layout:
+    return Layout(f"{_BITNAMI}{name}.*", f"/bitnami/{name}/{below}", variables=variables, is_common=True)
+
+
+def _make_postgres_layout(directory: str, volume: str, majors: range) -> Layout:
+    return Layout("library/postgres", directory, volume, _PGDATA, majors, is_common=True)
+
+
+# The first engine that an image's name mentions counts: percona-server-mongodb is no MySQL.
+ENGINES = (
+    Engine(
+        MONGODB,
+        names="mongo(db?)?",
+        programs="mongod",
+        port=27017,
+        question="db.serverCmdLineOpts()",
+        layouts=(
+            Layout("library/mongo", "/data/db", "/data/db", is_common=True),
+            _make_bitnami_layout("mongodb", "data/db"),
+        ),
     ),
-    KnownImage(
-        _OFFICIAL, "postgres", POSTGRES, f"{_POSTGRES_HOME}/MAJOR/docker", _POSTGRES_HOME, _PGDATA, 1, range(18, 1000)
+    Engine(
+        POSTGRES,
+        names="postgres(ql)?|pgsql|postgis|pgvector|pgvecto|pgrouting|pgautoupgrade|timescaledb|paradedb|citus",
+        programs="postgres|postmaster|pg_ctl|run-postgresql",
+        port=5432,
+        question="SHOW data_directory",
+        layouts=(
+            _make_postgres_layout(f"{_POSTGRES_HOME}/data", f"{_POSTGRES_HOME}/data", range(18)),
+            _make_postgres_layout(f"{_POSTGRES_HOME}/MAJOR/docker", _POSTGRES_HOME, range(18, 1000)),
+            _make_bitnami_layout("postgresql", variables=_BITNAMI_PGDATA),
+            Layout(".*/timescaledb-ha", "/home/postgres/pgdata/data", variables=_PGDATA),
+            Layout(r"(sclorg|centos|fedora|rhel\d+|rhscl)/postgresql-\d.*", "/var/lib/pgsql/data/userdata"),
+        ),
     ),
-    KnownImage(_OFFICIAL, "redis", REDIS, "/data", "/data"),
-    KnownImage(_BITNAMI, "mariadb", MYSQL, "/bitnami/mariadb/data", version_parts=2),
-    KnownImage(_BITNAMI, "mysql", MYSQL, "/bitnami/mysql/data", version_parts=2),
-    KnownImage(_BITNAMI, "postgresql", POSTGRES, "/bitnami/postgresql/data", variables=_BITNAMI_PGDATA),
-    KnownImage(_BITNAMI, "redis", REDIS, "/bitnami/redis/data", variables=(("REDIS_DATA_DIR", ""),)),
-    KnownImage(_CENTOS, "mariadb", MYSQL, _MYSQL_HOME, _MYSQL_HOME, version_parts=2, ignores_sigterm=True),
+    Engine(
+        REDIS,
+        names="redis|valkey|keydb|redict",
+        programs="(redis|redis-stack|valkey|keydb|redict)-server",
+        port=6379,
+        question="CONFIG GET dir",
+        layouts=(
+            Layout("library/redis|valkey/valkey", "/data", "/data", is_common=True),
+            _make_bitnami_layout("redis", variables=(("REDIS_DATA_DIR", ""),)),
+            _make_bitnami_layout("valkey", variables=(("VALKEY_DATA_DIR", ""),)),
+        ),
+    ),
+    Engine(
+        MYSQL,
+        names="mariadbd?|mysqld?|percona",
+        programs="(mysqld|mariadbd)([-_]safe)?|run-mysqld",
+        port=3306,
+        question="SELECT @@datadir",
+        layouts=(
+            Layout("library/(mariadb|mysql)", _MYSQL_HOME, _MYSQL_HOME, is_common=True),
+            _make_bitnami_layout("mariadb"),
+            _make_bitnami_layout("mysql"),
+            Layout("centos/mariadb", _MYSQL_HOME, _MYSQL_HOME, ignores_sigterm=True),
+            Layout(r"(sclorg|centos|fedora|rhel\d+|rhscl)/(mariadb|mysql)-\d.*", f"{_MYSQL_HOME}/data"),
+            Layout("linuxserver/mariadb", "/config/databases"),
+        ),
+        version_parts=2,
+    ),
 )
+
+# Words that mark a client, an exporter, a proxy, an operator, or an application that only names its database.
+_TOOL = re.compile(
+    r"clients?|cli|shell|tools?|toolkit|exporter|metrics|monitor|agent|sidecar|init|operator|controller|manager"
+    r"|\w*proxy\w*|router|pooler|pgbouncer|pgpool|sentinel|\w*backups?|\w*dump|pgbackrest|restore|migrat\w+|connector"
+    r"|admin|ui|web|express|commander|insight|workbench|meta|mcp|zabbix|nginx|apache|php"
+)
+_POSTGRES_MAJORS = range(9, 40)  # any other number in a tag is a version of the image, or of an extension
 
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image's reference. version: the numbers with which its tag begins.
+    """What an image's reference tells. engine: None for an unknown image. version: the server's, as far as it shows.
 
-    rows: those of the table that may describe it. There are several if the tag does not tell the version.
-    is_certain: False if only its name is known, and not its publisher, who may have built something else.
+    layouts: those that it may have. is_known: its publisher tells which; otherwise it has one of the common ones.
+    has_plain_name: its last name is only that of the server, unlike shop-mariadb, which may be an application.
     """
 
-    version: tuple[int, ...]
-    has_digest: bool
-    rows: tuple[KnownImage, ...]
-    is_certain: bool
+    engine: Engine | None = None
+    version: tuple[int, ...] = ()
+    layouts: tuple[Layout, ...] = ()
+    is_known: bool = False
+    has_plain_name: bool = False
+    has_digest: bool = False
 
     @property
-    def engine(self) -> str:
-        """Empty for an unknown image."""
-        return self.rows[0].engine if self.rows else ""
+    def is_bitnami(self) -> bool:
+        return self.is_known and self.layouts[0].is_bitnami
+
+    @property
+    def ignores_sigterm(self) -> bool:
+        return self.is_known and self.layouts[0].ignores_sigterm
 
     @property
     def may_change_version(self) -> bool:
-        """Whether it is a known image, and its next pull may bring another release series."""
-        return not self.has_digest and any(len(self.version) < row.version_parts for row in self.rows)
+        """Whether its next pull may bring another release series of a known server."""
+        if self.engine is None or self.has_digest or not self.has_plain_name:
+            return False
+        return len(self.version) < self.engine.version_parts
 
 
-def identify_image(reference: str) -> Image:
-    """A registry or a mirror's prefix does not matter: `mirror.example/hub/library/mariadb` is the official image."""
+def find_engine_of_program(program: str) -> Engine | None:
+    return next((engine for engine in ENGINES if re.fullmatch(engine.programs, program)), None)
+
+
+def is_tool(name: str) -> bool:
+    """Return whether the name of an image, a container or a script marks something that is no database server."""
+    return any(map(_TOOL.fullmatch, _split_words(name.rpartition("/")[2].partition(":")[0].partition("@")[0])))
+
+
+@lru_cache(maxsize=4096)
+def identify_image(reference: str, engine: Engine | None = None) -> Image:
+    """Recognize a server by the image's last name, in any registry. engine: the one that its command starts."""
     tagged, _, digest = reference.partition("@")
     *parents, last = tagged.split("/")
     name, _, tag = last.partition(":")
+    named = None if is_tool(name) else _find_engine_of_name(name)
+    engine = engine or named
+    if engine is None:
+        return Image()
+    version = _read_version(engine, name, tag) if named is engine else ()
+    layouts = [each for each in engine.layouts if not version or version[0] in each.majors]
+    own = [each for each in layouts if re.fullmatch(each.images, f"{_find_publisher(parents)}/{name}")]
+    common = [each for each in layouts if each.is_common]
+    has_plain_name = bool(re.fullmatch(engine.names, name))
+    return Image(engine, version, tuple(own or common), bool(own), has_plain_name, bool(digest))
+
+
+def _split_words(name: str) -> list[str]:
+    return re.findall("[a-z]+", name.lower())
+
+
+def _find_engine_of_name(name: str) -> Engine | None:
+    words = _split_words(name)
+    return next((engine for engine in ENGINES if any(re.fullmatch(engine.names, word) for word in words)), None)
+
+
+def _find_publisher(parents: list[str]) -> str:
+    """Only Docker Hub's `library` means the official images. It is also the default project of other registries."""
+    has_registry = bool(parents and re.search(r"[.:]|^localhost$", parents[0]))
+    is_docker_hub = not has_registry or parents[0] in ("docker.io", "index.docker.io")
+    projects = parents[1:] if has_registry else parents
+    publisher = projects[-1] if projects else "library"
+    return publisher if is_docker_hub or publisher != "library" else ""
+
+
+def _read_version(engine: Engine, name: str, tag: str) -> tuple[int, ...]:
     numbers = re.match(r"\d{1,3}(\.\d+)*(?!\d)", tag)
     version = tuple(map(int, numbers[0].split("."))) if numbers else ()
-    if parents and re.search(r"[.:]|^localhost$", parents[0]):
-        del parents[0]  # the registry
-    publisher = parents[-1] if parents else _OFFICIAL
-
-    named = [row for row in KNOWN_IMAGES if re.fullmatch(row.name, name)]
-    if version:
-        named = [row for row in named if version[0] in row.majors]
-    published = [row for row in named if re.fullmatch(row.publisher, publisher)]
-    # Someone who copies an image to a registry of their own often drops its publisher.
-    has_own_registry = not parents and "/" in tagged and not tagged.startswith(("docker.io/", "index.docker.io/"))
-    rows = published + [row for row in named if row.is_bitnami] if has_own_registry else published
-    return Image(version, bool(digest), tuple(rows or named), bool(published))
+    if engine.name != POSTGRES:
+        return version
+    if named := re.search(r"(?<![a-z])(?:pg|postgres(?:ql)?)-?(\d\d)(?!\d)", f"{tag} {name}"):
+        return (int(named[1]),)
+    # An extension's tag begins with the extension's version, except that of PostGIS and of images built on it.
+    shows_server = re.search("postg|pgsql|pgrouting|pgautoupgrade", name)
+    return version if shows_server and version and version[0] in _POSTGRES_MAJORS else ()

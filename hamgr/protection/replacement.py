@@ -12,6 +12,7 @@ from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import node_of
 from hamgr.protection.servers import list_main_containers
 
+FAILOVER_LOSES = "A failover is like a power failure: it loses unsynced writes, and the files outside the claims."
 _SLOW_START_S = 20.0
 _LONGEST_START_S = 900.0  # a later change of readiness more likely ended a failure than a start
 

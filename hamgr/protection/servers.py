@@ -9,9 +9,7 @@ from hamgr.kube.objects import Obj, labels_of, listed_in
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of
 from hamgr.kube.services import selects
-from hamgr.protection import known_images
 
-DATABASE_IMAGE = known_images.DATABASE_IMAGE
 _DATABASE_PORTS = (3306, 5432)
 _RUNTIME_ERRORS = ("CreateContainerError", "RunContainerError", "StartError")
 _PROBES = ("readinessProbe", "livenessProbe", "startupProbe")

@@ -83,12 +83,13 @@ def _may_pass_early(reference: str, startup: Obj, liveness: Obj) -> bool:
     PostgreSQL and Redis open their port before they recover.
     """
     image = identify_image(reference)
-    if image.engine in (POSTGRES, REDIS) and "tcpSocket" in startup and "tcpSocket" not in liveness:
+    engine = image.engine.name if image.engine else ""
+    if engine in (POSTGRES, REDIS) and "tcpSocket" in startup and "tcpSocket" not in liveness:
         return True
-    over_tcp = _OVER_TCP.get(image.engine)
+    over_tcp = _OVER_TCP.get(engine)
     if over_tcp is None:
         return False
-    if image.rows[0].is_bitnami:  # its temporary server also listens on the loopback address
+    if image.is_bitnami:  # its temporary server also listens on the loopback address
         return "exec" in startup and "exec" not in liveness
 
     def needs_port(probe: Obj) -> bool:

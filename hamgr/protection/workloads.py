@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from hamgr.api.codes import DATA_OUTSIDE_CLAIM, DATA_UNSURE
+from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, LOSS_NOT_ACCEPTED
 from hamgr.api.status import Finding
 from hamgr.fencer.obstacles import is_to_detach
 from hamgr.kube.cache import Cache
@@ -28,7 +28,9 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
 from hamgr.kube.workloads import find_parent as find_parent
-from hamgr.protection.data_directory import ANNOTATION_DIRECTORY, GetConfigMap, PodDisks, explain_stray_data
+from hamgr.protection.data_directory import DataDirectory, locate_data
+from hamgr.protection.data_safety import check_data, has_accepted_loss, read_declared_directory
+from hamgr.protection.main_server import Container, GetConfigMap, find_main_container
 from hamgr.protection.servers import Server, list_servers
 from hamgr.protection.write_probe import has_write_probe
 
@@ -109,38 +111,51 @@ class Workload:
         claimed = map(name_of, listed_in(self.obj["spec"], "volumeClaimTemplates"))
         return list_servers(self.template or next(iter(self.pods), {}), claimed)
 
+    def list_databases(self) -> list[Obj]:
+        """Return the container of its database server. If hamgr knows none, return all that write to its claims."""
+        writers = [each.spec for each in self.list_servers()]
+        main = self.find_main_container(self.template or next(iter(self.pods), {}))
+        return [main.spec] if main and main.engine and main.spec in writers else writers
+
     @cached_property
     def has_write_probe(self) -> bool:
         return any(map(has_write_probe, self.list_servers()))
 
-    def read_disks(self, pod: Obj, get_config_map: GetConfigMap | None = None) -> PodDisks:
+    def find_main_container(self, pod: Obj, get_config_map: GetConfigMap | None = None) -> Container | None:
         """pod: one of its pods, or its template."""
         claimed = [name_of(each) for each in listed_in(self.obj["spec"], "volumeClaimTemplates")]
-        declared = annotations_of(self.obj).get(ANNOTATION_DIRECTORY, "").strip()
-        # A value that is no absolute path, such as the advice's placeholder, must not end the failovers.
-        return PodDisks(pod, claimed, declared if declared.startswith("/") else "", get_config_map)
+        return find_main_container(pod, claimed, get_config_map)
 
-    def check_data_directory(self, get_config_map: GetConfigMap | None = None) -> Finding | None:
-        """Report a server whose data is not on a claim, or may not be. Without a pod, the template is judged."""
-        pods = self.list_server_pods() or [self.template]
-        found = [each for pod in pods if (each := self.read_disks(pod, get_config_map).find_stray_data())]
-        if not found:
-            return None
-        worst = max(found, key=lambda each: each.is_certain)
-        code = DATA_OUTSIDE_CLAIM if worst.is_certain else DATA_UNSURE
-        return Finding(code, explain_stray_data(self.id, worst), resource=self.id)
+    def locate_data(self, server: Container) -> DataDirectory | None:
+        return locate_data(server, read_declared_directory(annotations_of(self.obj)))
+
+    def check_data(self, get_config_map: GetConfigMap | None = None) -> list[Finding]:
+        """Report what a failover could destroy. Without a pod, the template is judged."""
+        found = (self.find_main_container(pod, get_config_map) for pod in self.list_server_pods() or [self.template])
+        return list(check_data(self.id, list(filter(None, found)), annotations_of(self.obj)))
 
     @cached_property
-    def _own_data_finding(self) -> Finding | None:
-        return self.check_data_directory()
+    def manifest_obstacles(self) -> list[Finding]:
+        """The reasons against a failover that its manifest shows without any ConfigMap."""
+        return [each for each in self.check_data() if each.code in (DATA_OUTSIDE_CLAIM, LOSS_NOT_ACCEPTED)]
 
     def explain_data_outside_claim(self, rehearsed: Iterable[Finding] = ()) -> str:
-        """Return why a restart would erase its database, or "". Pure.
+        """Return why a restart would erase its database, or "".
 
-        rehearsed: what its last dry runs have found. Only they read the ConfigMaps that can set the directory.
+        rehearsed: what its last dry runs have found. Only they read its ConfigMaps.
         """
-        found = filter(None, (self._own_data_finding, *rehearsed))
-        return next((each.text for each in found if each.code == DATA_OUTSIDE_CLAIM), "")
+        return self._explain((DATA_OUTSIDE_CLAIM,), rehearsed)
+
+    def explain_unsynced_commits(self, rehearsed: Iterable[Finding] = ()) -> str:
+        """Return why a failover could lose acknowledged writes, or ""."""
+        return self._explain((LOSS_NOT_ACCEPTED, COMMITS_UNSYNCED), rehearsed)
+
+    def explain_missing_consent(self, rehearsed: Iterable[Finding] = ()) -> str:
+        """Return which loss its owner has not accepted, or "". The annotation counts before the next dry runs do."""
+        return "" if has_accepted_loss(annotations_of(self.obj)) else self.explain_unsynced_commits(rehearsed)
+
+    def _explain(self, codes: Sequence[str], rehearsed: Iterable[Finding]) -> str:
+        return next((each.text for each in (*self.manifest_obstacles, *rehearsed) if each.code in codes), "")
 
     def is_diskless(self, cache: Cache) -> bool:
         """Return whether a deletion without force is enough to replace its pods. A StatefulSet would wait."""

@@ -10,8 +10,7 @@ import shlex
 from math import ceil
 
 from hamgr.kube.objects import Obj
-from hamgr.protection.data_directory import PodDisks
-from hamgr.protection.known_images import DATABASE_IMAGE
+from hamgr.protection.known_images import identify_image
 from hamgr.protection.servers import Server
 
 FILE = ".hamgr-probe"
@@ -44,18 +43,15 @@ def is_slow_to_fail(server: Server) -> bool:
     return bool(_SHELL.match(command)) and not re.search(r"\b(exec|timeout) ", command)
 
 
-def make_write_probe(server: Server, directory: str = "") -> Obj | None:
+def make_write_probe(server: Server, directory: str) -> Obj | None:
     """Return its whole liveness probe with the write. A command that the probe has now runs after the write.
 
     Return None for an unknown image, which may have no shell, and for a probe that is no command, which would be lost.
-    directory: the data directory, by default the one that the container's own fields give.
+    directory: the server's data directory.
     """
     own = remove_write_step(server.spec.get("livenessProbe")) or {}
-    if not (server.paths and DATABASE_IMAGE.search(server.spec.get("image", ""))) or (own and "exec" not in own):
+    if not (server.paths and identify_image(server.spec.get("image", "")).engine) or (own and "exec" not in own):
         return None
-    if not directory:
-        found = PodDisks({}).locate({"name": ""} | server.spec)
-        directory = found.path if found and found.path.startswith(server.paths) else server.paths[0]
     script = f"{_WRITE.format(shlex.quote(directory))}; {_JUDGE}"
     command = ["sh", "-c", f"{script}; {_RUN_OWN_COMMAND}", "sh", *_read_command(own)] if own else ["sh", "-c", script]
     period_s = own.get("periodSeconds", _PERIOD_S)

@@ -367,7 +367,7 @@ _PROMISES = {
     ),
     "unsynced-commits": _rule(
         "No incident vouches for a server that does not sync its commits.",
-        ("api/_incident_data", "    if not unsynced:\n", "    if True:\n"),
+        ("api/_incident_data", "    if not unsynced and not diskless:\n", "    if not diskless:\n"),
         test="unit/protection/test_commit_sync.py::"
         "test_the_incident_says_that_rows_may_be_lost_even_if_the_setting_is_corrected_meanwhile",
     ),

@@ -32,7 +32,8 @@ _STALLED_S = 3.0  # for so long the fence of a node may be held up by others bef
 _REQUESTS_TO_DETACH = 16  # in a row: a second fence would only add to the load of a slow API server
 _JUDGE_EVERY_S = 1.0
 _STRANDED = "stranded"
-_DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-contested")  # skips that are judged anew
+# The skips that are judged anew.
+_DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-contested", "loss-not-accepted")
 
 
 class Loss(Enum):

@@ -9,7 +9,7 @@ from math import inf
 from typing import Any
 
 from hamgr.api._bounds import Bounds
-from hamgr.api.codes import COMMITS_UNSYNCED, START_KILLED
+from hamgr.api.codes import START_KILLED
 from hamgr.api.downtimes import Downtime
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
@@ -179,10 +179,13 @@ class Journal:
     def _emit(self, code: str, text: str, failover: Failover, **data: Any) -> None:
         if failover.is_observed:
             data["observed"] = True
-        for finding in self._parts.rehearsed.get(failover.workload, ()):
-            if finding.code == COMMITS_UNSYNCED and code != WORKLOAD_STEP:
-                data.setdefault("unsynced", finding.text)
+        if code != WORKLOAD_STEP and (unsynced := self._explain_unsynced_commits(failover.workload)):
+            data.setdefault("unsynced", unsynced)
         self._parts.recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
+
+    def _explain_unsynced_commits(self, name: str) -> str:
+        workload = self._parts.catalog.find_workload(name) if self._parts.catalog else None
+        return workload.explain_unsynced_commits(self._parts.rehearsed.get(name, ())) if workload else ""
 
     def _publish(self, workload: Workload, note: Note) -> None:
         self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})

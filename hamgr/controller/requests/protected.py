@@ -54,8 +54,8 @@ def _make_target(parts: Parts, catalog: Catalog, placement: Placement) -> Target
     judge, node = make_current_judge(parts, catalog.cache), placement.node
     if (protected := judge.describe(placement)) is None:
         raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
-    if protected.contested:
-        raise Refusal(f"cannot fence {placement.name}: {protected.contested}", Exit.ERROR)
+    if why := protected.contested or protected.unsynced:
+        raise Refusal(f"cannot fence {placement.name}: {why}", Exit.ERROR)
     can_stop = parts.cluster_state.membership(node) in UP and parts.unkillable.isdisjoint(map(uid_of, placement.users))
     return replace(make_workload_target(parts, placement, protected), alive=can_stop, ordered=True)
 

@@ -26,7 +26,7 @@ from hamgr.kube.attachers import check_right_to_replace
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Barred, KubeError
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import uid_of
+from hamgr.kube.objects import annotations_of, uid_of
 from hamgr.store.config import StoreConfig
 
 EVERY_S = 10.0
@@ -103,10 +103,7 @@ class Rehearsals(Chore):
     def follow(self, facts: Facts) -> None:
         """Rehearse these subjects from now on. What is new or has changed comes first, the newest foremost."""
         subjects = group_by_id(facts.subjects)
-        versions: dict[str, object] = {
-            name: [(uid_of(each.pod), each.node, each.owner[1]["metadata"].get("generation")) for each in own]
-            for name, own in subjects.items()
-        }
+        versions: dict[str, object] = {name: list(map(_read_version, own)) for name, own in subjects.items()}
         with self._lock:
             first = -self._clock() - 1.0
             changed = {name: first for name in subjects if versions[name] != self._versions.get(name)}
@@ -198,3 +195,9 @@ class Rehearsals(Chore):
             elif name in before or found:
                 self._results[name] = (*found, *(each for each in before.get(name, ()) if each.code in IMAGE_CODES))
         return self._results != before
+
+
+def _read_version(subject: Subject) -> object:
+    """Return a value that changes when a rehearsal could find something else."""
+    owner = subject.owner[1]
+    return uid_of(subject.pod), subject.node, owner["metadata"].get("generation"), annotations_of(owner)

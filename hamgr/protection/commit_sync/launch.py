@@ -10,7 +10,7 @@ from itertools import dropwhile, islice, pairwise
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from hamgr.kube.objects import Obj
+from hamgr.kube.objects import Obj, listed_in
 from hamgr.protection.commit_sync.container import (
     LONGEST_VALUE,
     ReadConfigMap,
@@ -19,13 +19,14 @@ from hamgr.protection.commit_sync.container import (
     read_files,
     read_variables,
 )
-from hamgr.protection.known_images import DATABASE_IMAGE, MYSQL, POSTGRES, REDIS, identify_image
+from hamgr.protection.known_images import ENGINES, REDIS, Engine, find_engine_of_program, identify_image, is_tool
 
 ARGUMENTS = "its arguments"
-_SERVER = re.compile(r"(mysqld|mariadbd)([-_]safe)?|postgres|postmaster|pg_ctl|run-(mysqld|postgresql)|redis-server")
+_SERVER = re.compile("|".join(each.programs for each in ENGINES))
 _ENTRY_POINT = re.compile(r"(docker-)?entrypoint\.sh|run\.sh")
 _SHELL = re.compile(r"(ba|da|a)?sh|su|runuser")
 _NO_WRAPPERS = frozenset({"echo", "printf", "chown", "chmod", "mkdir", "install", "rm", "pgrep", "pkill", "pidof"})
+_SUPERVISORS = frozenset({"supervisord", "runsvdir", "s6-svscan", "patroni"})
 _KEYWORDS = frozenset({"if", "then", "else", "do", "while", "until", "{", "!", "time"})
 _WRAPPER = re.compile(
     r"exec|env|gosu|su-exec|sudo|runuser|setpriv|chroot|(io)?nice|nohup|setsid|numactl|taskset|timeout|tini|dumb-init"
@@ -36,7 +37,7 @@ _QUOTED = r"""'([^']*)'|"((?:\\.|[^"\\])*)\""""
 _TOKEN = re.compile(rf"""#[^\n]*|(?P<end>[\n;&|()])|(?P<word>(?:{_QUOTED}|\\.|[^\s;&|()'"])+)""", re.DOTALL)
 _VARIABLE = re.compile(r"\$(\w+|[@*])|\$\{(\w+|[@*])(?::?[-=]([^}]*))?\}")
 _DEEPEST_SCRIPT, _MOST_COMMANDS = 3, 2000
-_UNKNOWN = "\0"  # stands for a variable that is not in the manifest; no real argument can have it
+_UNKNOWN = "$UNKNOWN"  # stands for a variable that is not in the manifest
 
 
 class Setting(NamedTuple):
@@ -55,8 +56,7 @@ class Launch:
     """How a container starts its server.
 
     program: empty if the command does not name the server. named_files: mounted files that a script uses, as with `cp`.
-    other_programs: what runs before or around the server, such as a script's other commands.
-    has_unknown_argument: a script gives the server a variable whose value hamgr cannot see.
+    last_program: what its last command runs.
     """
 
     image: str
@@ -65,15 +65,7 @@ class Launch:
     variables: Mapping[str, str]
     files: Mapping[str, str]
     named_files: Sequence[str]
-    other_programs: Sequence[str] = ()
-    has_unknown_argument: bool = False
-
-    @property
-    def engine(self) -> str:
-        """That of the program; empty without one."""
-        if self.program == "redis-server":
-            return REDIS
-        return self.program and (POSTGRES if "post" in self.program else MYSQL)
+    last_program: str = ""
 
     def find_files(self, patterns: Iterable[str]) -> list[str]:
         """Return the mounted files in the order of the patterns, and alphabetically within each."""
@@ -93,38 +85,52 @@ def read_launch(spec: Obj, container: Obj, read: ReadConfigMap) -> Launch:
     ]
     program, arguments = starts[-1]
     used = {path for each in commands if not _find_start(each) for path in re.findall(r"/[\w./*-]+", " ".join(each))}
-    others = [posixpath.basename(each[0]) for each in commands if each and _is_other_program(each)]
-    has_unknown = any(_UNKNOWN in word for word in (*arguments, variables.get("PGDATA", "")))
-    arguments = [word.replace(_UNKNOWN, "") for word in arguments if word != _UNKNOWN]
-    variables = {name: value.replace(_UNKNOWN, "") for name, value in variables.items()}
-    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used), others, has_unknown)
+    last_program = _find_program(commands[-1]) if commands else ""
+    arguments = [word for word in arguments if word != _UNKNOWN]
+    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used), last_program)
 
 
-def is_server(launch: Launch, container: Obj) -> bool:
-    """Return whether the container starts its image's server, and does not only use the image's tools."""
+def find_started_engine(launch: Launch, container: Obj) -> Engine | None:
+    """Return the server that the container starts. A client or a backup job may have a server's image."""
+    if "--sentinel" in launch.arguments:
+        return None
+    if launch.program:
+        return find_engine_of_program(launch.program)
+    image = identify_image(launch.image)
+    if image.engine is None:
+        return None
+    ports = [each.get("containerPort") for each in listed_in(container, "ports")]
+    if ports and not image.has_plain_name and image.engine.port not in ports and not image.is_known:
+        return None  # an application whose image is named after its database, such as shop-mysql
+    is_server = image.engine.port in ports or _keeps_default_start(container) or _runs_own_starter(launch, container)
+    return image.engine if is_server else None
+
+
+def _keeps_default_start(container: Obj) -> bool:
+    """Return whether the image's entry point starts the server, perhaps with options or a configuration file."""
     words = [*(container.get("command") or ()), *(container.get("args") or ())]
-    if launch.program or not words or (words[0].startswith("-") and not container.get("command")):
-        return True
-    if words[0].endswith(".conf") and not container.get("command"):  # Redis's entry point adds the program
+    if not words or (not container.get("command") and (words[0].startswith("-") or words[0].endswith(".conf"))):
         return True
     return bool(_ENTRY_POINT.fullmatch(posixpath.basename(words[0])) and _find_start(words))
 
 
-def rank_database(launch: Launch, container: Obj) -> int:
-    """Rate how surely the container is the database. A backup sidecar may have the same image and option files."""
-    has_image = bool(DATABASE_IMAGE.search(launch.image) or identify_image(launch.image).rows)
-    return 2 if launch.program or (has_image and is_server(launch, container)) else int(has_image)
+def _runs_own_starter(launch: Launch, container: Obj) -> bool:
+    """Return whether the command ends in a script or program of the owner's that nothing marks as a tool."""
+    program = launch.last_program
+    is_own = program.endswith(".sh") or ("/" in program and not posixpath.dirname(program).endswith("bin"))
+    is_own = is_own or posixpath.basename(program) in _SUPERVISORS
+    return is_own and not is_tool(program) and not is_tool(container["name"])
 
 
-def select_databases(spec: Obj, containers: Sequence[Obj]) -> list[Obj]:
-    """Return those that are most likely the database; all if hamgr knows none of them."""
-    ranks = [rank_database(read_launch(spec, each, lambda _: {}), each) for each in containers]
-    return [each for each, rank in zip(containers, ranks, strict=True) if rank == max(ranks)]
-
-
-def _is_other_program(words: list[str]) -> bool:
-    name = posixpath.basename(words[0])
-    return not (name.startswith("-") or _SERVER.fullmatch(name) or _ENTRY_POINT.fullmatch(name))
+def _find_program(words: Sequence[str]) -> str:
+    """Return what a command finally runs. An entry point runs the program that follows it, if there is one."""
+    for word, following in pairwise([*words, "-"]):
+        name = posixpath.basename(word)
+        is_script = name.endswith(".sh") and not ("entrypoint" in name and not following.startswith("-"))
+        passes_on = name in _KEYWORDS or _WRAPPER.fullmatch(name) or _SHELL.fullmatch(name)
+        if is_script or not (passes_on or word.startswith("-")):
+            return word
+    return ""
 
 
 def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
@@ -141,7 +147,8 @@ def _find_start(words: list[str]) -> tuple[str, list[str]] | None:
         if name == "pg_ctl":
             options = [value for flag, value in pairwise(rest) if flag == "-o"]
             return ("postgres", [*rest, *" ".join(options).split()]) if {"start", "restart"} & {*rest} else None
-        if name == "redis-server" or not rest or rest[0].startswith(("-", ">", "2>", _UNKNOWN)):
+        engine = find_engine_of_program(name)
+        if (engine and engine.name == REDIS) or not rest or rest[0].startswith(("-", ">", "2>", _UNKNOWN)):
             return name if _SERVER.fullmatch(name) else "", rest
     return None
 

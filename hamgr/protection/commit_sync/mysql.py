@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 
 from hamgr.protection.commit_sync.launch import ARGUMENTS, Launch, Setting
+from hamgr.protection.main_server import Container
 
 _FLUSH_LOG = "innodb_flush_log_at_trx_commit"
 _OFF = ("0", "off", "false")
@@ -18,8 +19,9 @@ _USUAL_FILES = (
 _GROUPS = r"(mysqld|mariadbd?)(-[\d.]+)?|server|client-server|galera"
 
 
-def find_risks(launch: Launch, *, is_complete: bool) -> Iterator[tuple[str, str]]:
-    """Yield each unsafe setting with its correction. is_complete: all of the container's ConfigMaps were read."""
+def find_risks(server: Container) -> Iterator[tuple[str, str]]:
+    """Yield each unsafe setting with its correction."""
+    launch = server.launch
     settings = {each.name: each for each in _list_settings(launch)}
     values = {name: each.value.lower() for name, each in settings.items()}
     if values.get(_FLUSH_LOG) in ("0", "2"):
@@ -35,23 +37,25 @@ def find_risks(launch: Launch, *, is_complete: bool) -> Iterator[tuple[str, str]
     logs_by_default = not is_mariadb and re.search(r"(mysql|percona)[\w-]*($|@|:(?!5\.))", launch.image)
     if values.get("log_bin", "1" if logs_by_default else "0") == "0" or values.get(_FLUSH_LOG) == "3":
         return
+    if server.unread or _syncs_beside_binary_log(server):  # an unread file may have sync_binlog, or no log
+        return
     if values.get("sync_binlog", "").isdigit() and values["sync_binlog"] != "1":
         yield str(settings["sync_binlog"]), "sync_binlog=1"
-    elif "sync_binlog" not in values and is_mariadb and is_complete:
+    elif "sync_binlog" not in values and is_mariadb:
         yield f"log_bin in {settings['log_bin'].source} without sync_binlog", "sync_binlog=1"
 
 
-def find_data_directories(launch: Launch, default: str, *, is_bitnami: bool) -> tuple[list[str], list[str]]:
-    """Return the data directory, and the option files that could move it, whether hamgr has read them or not."""
-    given = {each.name: each.value for each in _list_arguments(launch)}
-    if "datadir" in given:
-        return [given["datadir"]], []
-    if is_bitnami or "no_defaults" in given:  # Bitnami's entry point passes the directory as an argument
-        return [default], []
-    settings = {each.name: each.value for each in _list_settings(launch)}
-    named = [given[name] for name in ("defaults_file", "defaults_extra_file") if name in given]
-    included = [path for text in launch.files.values() for path in re.findall(r"(?m)^\s*!include\w*\s+(\S+)", text)]
-    return [settings.get("datadir", default)], ["/etc/mysql", "/etc/my.cnf", "/etc/my.cnf.d", *named, *included]
+def _syncs_beside_binary_log(server: Container) -> bool:
+    """Return whether it is MariaDB 5, as in centos/mariadb, whose InnoDB syncs each commit with a binary log too."""
+    image = server.image
+    return "mariadb" in server.launch.image and (image.ignores_sigterm or image.version[:2] == (5, 5))
+
+
+def find_data_directory(launch: Launch, *, is_bitnami: bool) -> str:
+    """Return the directory that an argument or an option file names, or ""."""
+    # Bitnami's entry point passes its default as an argument, which overrides the files.
+    settings = _list_arguments(launch) if is_bitnami else _list_settings(launch)
+    return {each.name: each.value for each in settings}.get("datadir", "")
 
 
 def _list_arguments(launch: Launch) -> list[Setting]:

@@ -9,9 +9,9 @@ from itertools import pairwise
 
 from hamgr.protection.commit_sync.container import join_path
 from hamgr.protection.commit_sync.launch import ARGUMENTS, Launch, Setting
+from hamgr.protection.known_images import POSTGRES, find_engine_of_program, identify_image
 
 _OFF = ("0", "of", "off", "n", "no", "f", "fa", "fal", "fals", "false")
-_POSTGRES = re.compile("postgres|postmaster|postgis|timescale|pgvector")
 _BITNAMI = ("/opt/bitnami/postgresql/conf", "/bitnami/postgresql/conf")
 _SAMPLES = ("/usr/share/postgresql/postgresql.conf.sample", "/usr/local/share/postgresql/postgresql.conf.sample")
 _LINE = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'([^']*)'|([^\s#]+))")
@@ -25,23 +25,16 @@ def find_risks(launch: Launch) -> Iterator[tuple[str, str]]:
             yield str(settings[name]), f"{name}=on"
 
 
-def find_data_directories(launch: Launch, default: str) -> tuple[list[str], list[str]]:
-    """Return where the data may be, and the files that could move it, whether hamgr has read them or not.
-
-    A file's `data_directory` overrides -D, but not the same setting as an argument, so both are returned.
-    """
-    settings = list(_list_settings(launch))
-    in_files = [each.value for each in settings if each.name == "data_directory" and each.source in launch.files]
-    given = {each.name: each.value for each in settings if each.source not in launch.files}
-    paths = [*in_files[-1:], *filter(None, [given.get("data_directory")])] or [default]
-    included = [
-        path for text in launch.files.values() for path in re.findall(r"(?m)^\s*include\w*\W+?(/[^'\s]+)", text)
-    ]
-    return paths, [*filter(None, [given.get("config_file")]), *included]
+def find_data_directory(launch: Launch) -> str:
+    """Return the directory that an argument or a file names, or "". The setting `data_directory` overrides -D."""
+    values = {each.name: each.value for each in _list_settings(launch)}
+    return values.get("data_directory") or values.get("-D", "")
 
 
 def _list_settings(launch: Launch) -> Iterator[Setting]:
-    variables, is_postgres = launch.variables, bool(_POSTGRES.search(launch.program or launch.image))
+    variables = launch.variables
+    engine = find_engine_of_program(launch.program) or identify_image(launch.image).engine
+    is_postgres = engine is not None and engine.name == POSTGRES
 
     def parse_variables(*names: str) -> list[Setting]:
         return [each for name in names for each in _parse_arguments(variables.get(name, "").split(), name)]
@@ -49,7 +42,7 @@ def _list_settings(launch: Launch) -> Iterator[Setting]:
     given = parse_variables("POSTGRES_EXTRA_FLAGS", "POSTGRESQL_EXTRA_FLAGS")
     given += _parse_arguments([word for word in launch.arguments if is_postgres or word != "-F"], ARGUMENTS)
     options = {each.name: each.value for each in given}
-    data = options.get("data_directory") or variables.get("PGDATA") or "/var/lib/postgresql/data"
+    data = options.get("-D") or variables.get("PGDATA") or "/var/lib/postgresql/data"
     main = [f"{directory}/postgresql.conf" for directory in (data, *_BITNAMI)]
     copied = [each for each in launch.find_files(launch.named_files) if is_postgres and each.endswith(".conf")]
     paths = [*_SAMPLES, *main, *copied, *(f"{directory}/conf.d/*.conf" for directory in _BITNAMI)]
@@ -78,7 +71,7 @@ def _parse_arguments(words: Sequence[str], source: str) -> Iterator[Setting]:
         if word == "-F":
             yield Setting("fsync", "off", f"{source} (-F)")
         elif word.startswith("-D"):
-            yield Setting("data_directory", operand, source)
+            yield Setting("-D", operand, source)
         elif word.startswith(("-c", "--")):
             name, _, value = operand.removeprefix("set=").partition("=")
             yield Setting(name.strip().lower().replace("-", "_"), value.strip("'\""), source)

@@ -3,51 +3,80 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
 
-from hamgr.protection.commit_sync.container import is_within, join_path
+from hamgr.protection.commit_sync.container import join_path
 from hamgr.protection.commit_sync.launch import ARGUMENTS, Launch, Setting
-from hamgr.protection.data_directory import read_default_directory
-from hamgr.protection.known_images import identify_image
+from hamgr.protection.data_directory import locate_by_layouts
+from hamgr.protection.main_server import Container
 
 _SAFE = {"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}
 _DEFAULTS = {"appendonly": "no", "appendfsync": "everysec", "no-appendfsync-on-rewrite": "no"}
-_BITNAMI_FILES = ("/opt/bitnami/redis/mounted-etc/redis.conf", "/opt/bitnami/redis/mounted-etc/*.conf")
+_BITNAMI_FILES = (
+    "/opt/bitnami/redis/mounted-etc/redis.conf",
+    "/opt/bitnami/valkey/mounted-etc/valkey.conf",
+    "/opt/bitnami/*/mounted-etc/*.conf",
+)
 _BITNAMI_EXTRA = re.compile(r"--(appendonly|appendfsync|no-appendfsync-on-rewrite|dir)\W+?([\w/.-]+)")
+_ON_CLAIM = "`dir` to a directory on a claim"
 
 
-def find_risks(launch: Launch, claim_paths: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield each unsafe setting with its correction; none if the server has a file that hamgr cannot read."""
-    image = identify_image(launch.image)
-    row = image.rows[0]
-    named = [each for each in (*launch.arguments[:1], *launch.named_files) if each.endswith(".conf")]
-    files = launch.find_files(_BITNAMI_FILES if row.is_bitnami else ()) + launch.find_files(named)
-    if named and not files:
+def find_risks(server: Container, declared: str) -> Iterator[tuple[str, str]]:
+    """Yield each unsafe setting with its correction. declared: the directory that the annotation names, or ""."""
+    if server.unread:
+        if not server.has_lasting_volume:
+            yield "no claim", _ON_CLAIM
         return
-    defaults = _DEFAULTS | {"dir": read_default_directory(launch, image, row)}
-    if row.is_bitnami:
-        defaults["appendonly"] = launch.variables.get("REDIS_AOF_ENABLED", "yes")
-    settings = {name: Setting(name, value, "its defaults") for name, value in defaults.items()}
-    for setting in (*_parse_files(launch, files, set()), *_parse_arguments(launch, is_bitnami=row.is_bitnami)):
-        settings[setting.name] = setting
-    if "include" in settings:
-        return
+    settings = {each.name: each for each in _list_settings(server)}
+    hidden = settings.get("include")
     for name, safe in _SAFE.items():
-        if settings[name].value.lower() != safe:
-            yield str(settings[name]), f"`{name} {safe}`"
-    directory = join_path(defaults["dir"], settings["dir"].value)
-    if not any(is_within(directory, each) for each in claim_paths):
-        yield f"no claim for its directory {directory}", "`dir` to a directory on a claim"
+        setting = settings[name]
+        if setting.value.lower() == safe:
+            continue
+        # Few servers sync each write, so a file that hamgr cannot read does not count as safe.
+        if hidden is not None and setting.source == "its defaults":
+            yield f"no `{name} {safe}` outside the unreadable file {hidden.value}", f"`{name} {safe}`"
+        else:
+            yield str(setting), f"`{name} {safe}`"
+
+    own = settings["dir"].value if "dir" in settings else ""
+    default = locate_by_layouts(server, server.spec.get("workingDir", "")).path
+    directory = join_path(default, declared or own or default)
+    if not server.keeps(directory):
+        yield f"no claim for its directory {directory}", _ON_CLAIM
+
+
+def _list_settings(server: Container) -> Iterator[Setting]:
+    """A later setting overrides an earlier one."""
+    launch, variables = server.launch, server.launch.variables
+    is_bitnami = server.image.is_bitnami or any("/bitnami/" in f"{path}/" for path in server.mounts)
+    defaults = dict(_DEFAULTS)
+    if is_bitnami:
+        defaults["appendonly"] = variables.get("REDIS_AOF_ENABLED") or variables.get("VALKEY_AOF_ENABLED") or "yes"
+    yield from (Setting(name, value, "its defaults") for name, value in defaults.items())
+
+    named = [each for each in (*_list_words(server)[:1], *launch.named_files) if each.endswith(".conf")]
+    files = launch.find_files(_BITNAMI_FILES if is_bitnami else ()) + launch.find_files(named)
+    if named and not files:
+        yield Setting("include", named[0], ARGUMENTS)
+    yield from _parse_files(launch, files, set())
+    yield from _parse_arguments(launch, is_bitnami=is_bitnami)
+
+
+def _list_words(server: Container) -> list[str]:
+    """Return the server's arguments. Without a command, the entry point passes a first one that is a file too."""
+    has_own_start = server.launch.program or server.spec.get("command")
+    return list(server.launch.arguments if has_own_start else server.spec.get("args") or ())
 
 
 def _parse_arguments(launch: Launch, *, is_bitnami: bool) -> Iterator[Setting]:
     if is_bitnami:  # its chart collects the flags in an array of a start script
         scripts = [text for path, text in launch.files.items() if path.endswith(".sh")]
-        for text in (*scripts, launch.variables.get("REDIS_EXTRA_FLAGS", "")):
+        for text in (*scripts, *(launch.variables.get(f"{name}_EXTRA_FLAGS", "") for name in ("REDIS", "VALKEY"))):
             yield from (Setting(name, value, ARGUMENTS) for name, value in _BITNAMI_EXTRA.findall(text))
-    # Redis also takes an option and its value as one argument.
-    for word, value in pairwise(" ".join(launch.arguments).split()):
+    # Redis also takes an option and its value as one argument. Redis Stack's entry point passes REDIS_ARGS on.
+    for word, value in pairwise(" ".join((launch.variables.get("REDIS_ARGS", ""), *launch.arguments)).split()):
         if word.startswith("--") and word != "--include":
             yield Setting(word[2:].lower(), value, ARGUMENTS)
         elif word == "--include":

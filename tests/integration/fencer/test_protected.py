@@ -274,6 +274,16 @@ def test_no_pod_is_deleted_while_two_could_take_its_disk_even_by_order(world, le
     assert not has_taint(world.get_node("n1"), OUT_OF_SERVICE)
 
 
+@pytest.mark.parametrize("is_ordered", [False, True])
+def test_a_server_with_unsynced_writes_is_taken_only_from_a_machine_that_is_off(world, is_ordered):
+    world.set_node("n1", ready="Unknown")
+    unsynced = replace(DATA, unsynced="it has appendonly=no")
+    assert_data_skipped(world, fence(world, unsynced, ordered=is_ordered), "loss-not-accepted")
+    assert "data" in world.pods()
+    assert fence(world, unsynced, level="manual").skipped == {}
+    assert "data" not in world.pods()
+
+
 def test_the_takers_are_counted_again_before_the_detach(world, monkeypatch):
     before_deleting_data(world, monkeypatch, lambda _: add_two_waiting_pods(world))
     assert_data_skipped(world, fence(world), "disk-contested")

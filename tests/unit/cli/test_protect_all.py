@@ -98,8 +98,15 @@ def test_one_question_labels_the_accepted_workloads_and_the_others_are_listed_wi
         "refused": ["files", "stray"],
         "skipped": ["unwanted", "web"],
     }
-    assert "Take a dump before any restart" in result.stderr
+    assert "take a dump before any restart" in result.stderr
     assert "default/deployment/web: it has no claim" in result.stderr
+
+
+def test_a_server_that_needs_its_owners_consent_does_not_get_the_label(world):
+    add_deployment(world, "cache", image="redis:7", command=None, args=None)
+    result = run_protect(world, "--yes", "-o", "json")
+    assert "--accept-loss" in json.loads(result.stdout)["refused"]["default/deployment/cache"]
+    assert list(list_patches(world)) == ["db"]
 
 
 def test_no_command_is_offered_for_a_database_without_a_claim_because_it_would_be_refused(world):
@@ -107,7 +114,7 @@ def test_no_command_is_offered_for_a_database_without_a_claim_because_it_would_b
     del scratch["spec"]["template"]["spec"]["volumes"]
     world.labelled.put(DEPLOYMENT, scratch)
     listed = run_protect(world).stderr
-    assert ("scratch keeps its data in" in listed, "protect it anyway" in listed) == (True, False)
+    assert ("scratch may keep its data in" in listed, "protect it anyway" in listed) == (True, False)
 
 
 def test_the_result_names_what_the_label_has_not_corrected(world):

@@ -24,6 +24,7 @@ from hamgr.cli.protect_fix import Fix
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import RECREATE
 from hamgr.protection.advice import advise
+from hamgr.protection.replacement import FAILOVER_LOSES
 from hamgr.protection.workloads import Workload
 
 SERVING = {"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "readyReplicas": 1}
@@ -84,7 +85,7 @@ def test_one_patch_has_the_label_the_strategy_and_every_correction(world, flags)
 @pytest.mark.parametrize(
     ("flags", "answer", "spec"),
     [
-        (["--yes"], None, None),
+        (["--yes"], None, RECREATE),
         (["--yes", "--recreate"], None, RECREATE),
         ([], "y\ny\n", RECREATE),
         ([], "n\n", None),
@@ -281,7 +282,7 @@ def test_a_ready_pod_is_not_replaced_while_its_first_start_has_not_opened_the_po
 
 
 @pytest.mark.parametrize("annotations", [{}, {"meta.helm.sh/release-name": "shop"}])
-def test_no_restart_is_made_or_printed_while_the_data_directory_is_unclear(world, annotations):
+def test_no_restart_is_made_or_printed_while_the_data_directory_is_on_no_claim(world, annotations):
     world.server |= {"image": "postgres:17", "command": [], "envFrom": [{"secretRef": {"name": "password"}}]}
     world.server["volumeMounts"][0]["mountPath"] = "/var/lib/postgresql"
     world.deployment["metadata"]["annotations"] = annotations
@@ -290,8 +291,7 @@ def test_no_restart_is_made_or_printed_while_the_data_directory_is_unclear(world
         result, patches = run_protect(world, flag, "--fix")
         assert ("erase the database" in str(result.exception), patches) == (True, [])
         assert "livenessProbe" not in result.output + str(result.exception)
-    result, (patch,) = run_protect(world, "--yes")
-    assert ("--fix" in result.stdout, "spec" in patch) == (False, False)
+    assert run_protect(world, "--yes")[1] == []
     world.deployment["metadata"]["annotations"] = {"hamgr.io/data-directory": "/var/lib/postgresql/pgdata"}
     assert len(run_protect(world, "--yes", "--fix")[1]) == 1
 
@@ -328,7 +328,7 @@ def test_a_managed_workload_gets_the_patch_as_yaml_after_the_advice_to_set_recre
     result, patches = run_protect(world, "--yes", "--fix")
     assert (f"{tool} manages it" in str(result.exception), "livenessProbe:" in str(result.exception)) == (True, True)
     assert patches == []
-    summary = next(line for line in run_protect(world, "--yes")[0].stdout.splitlines() if "Not corrected" in line)
+    summary = next(line for line in run_protect(world, answer="n\n")[0].stdout.splitlines() if "Not corrected" in line)
     assert summary.index("--recreate` first") < summary.index("--fix --dry-run")
     result, patches = run_protect(world, "--fix", "--dry-run")
     printed = yaml.safe_load(result.stdout)
@@ -351,7 +351,7 @@ def test_only_its_own_flag_adds_the_write_probe_and_it_states_the_price(world):
 
 
 def test_the_annotation_that_the_refusal_names_allows_the_write_probe_for_another_image(world):
-    world.server |= {"image": "percona:8", "command": None}
+    world.server |= {"image": "percona:8", "command": ["launcher"]}
     assert "hamgr.io/data-directory" in str(run_protect(world, "--yes", "--write-probe")[0].exception)
     world.deployment["metadata"]["annotations"] = {"hamgr.io/data-directory": "/var/lib/mysql/db"}
     (patch,) = run_protect(world, "--yes", "--write-probe")[1]
@@ -383,7 +383,7 @@ def test_the_old_probes_file_is_removed_after_the_restart_or_its_command_is_prin
 def test_a_database_outside_its_claim_is_refused_with_the_advice_to_take_a_dump(world, flags):
     world.server["volumeMounts"][0]["mountPath"] = "/var/lib/mariadb"
     result, patches = run_protect(world, *flags)
-    assert ("Take a dump before any restart" in str(result.exception), patches) == (True, [])
+    assert ("take a dump before any restart" in str(result.exception), patches) == (True, [])
 
 
 def test_each_of_the_doctors_own_patches_also_sets_recreate(world):
@@ -396,7 +396,7 @@ def test_each_of_the_doctors_own_patches_also_sets_recreate(world):
     [([], "Not corrected: rolling-update, "), (["--recreate"], "Not corrected: ig"), (["--fix"], "Corrected: roll")],
 )
 def test_the_summary_names_the_strategy_unless_it_was_set_without_the_patch(world, flags, begins):
-    assert f"\n{begins}" in run_protect(world, "--yes", *flags)[0].output
+    assert f"\n{begins}" in run_protect(world, *flags, answer="n\n")[0].output
 
 
 def test_a_user_who_may_not_list_pods_gets_no_restart_of_a_database_without_a_claim():
@@ -420,7 +420,7 @@ def questions(monkeypatch):
 
 def test_no_question_is_about_a_label_that_is_set(world, questions):
     world.deployment["metadata"]["labels"] = {"hamgr.io/protect": "true"}
-    run_protect(world, "--yes")
+    run_protect(world, answer="n\n")
     run_protect(world, "--yes", "--recreate")
     run_protect(world, "--yes", "--fix")
     recreate = f"Set the strategy Recreate on {world.name}? Nothing restarts."
@@ -446,8 +446,8 @@ def test_fix_omits_the_warnings_that_it_corrects_and_offers_an_undo_of_the_patch
 def test_on_a_terminal_each_problem_and_the_remedy_stand_once_and_a_risk_precedes_the_question(world, monkeypatch):
     pretend_terminal(monkeypatch)
     world.advice += (Finding("commits-unsynced", "db may lose commits", resource=world.name),)
-    result, _ = run_protect(world, "--yes")
-    assert result.stderr == "  ! db may lose commits.\n"
+    result, _ = run_protect(world, answer="n\n")
+    assert result.stderr.startswith(f"  ! db may lose commits.\n{FAILOVER_LOSES}\n")
     lines = result.stdout.splitlines()
     assert lines[0] == f"{world.name} is protected, and can fail over."
     assert [line.startswith("  ! ") for line in lines[1:]] == [True] * 4 + [False] * 3

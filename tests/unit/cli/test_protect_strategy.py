@@ -37,14 +37,14 @@ def run_protect(world, *flags, answer=None):
 @pytest.mark.parametrize(
     ("flags", "answer", "patched"),
     [
-        (["--yes"], None, [None]),
+        (["--yes"], None, [RECREATE]),
         (["--yes", "--recreate"], None, [RECREATE]),
         (["--dry-run", "--recreate"], None, []),
         ([], "y\n", [RECREATE]),
         ([], "n\n", [None]),
     ],
 )
-def test_the_strategy_changes_only_by_the_flag_or_at_the_prompt(world, flags, answer, patched):
+def test_the_strategy_changes_by_the_flag_or_by_the_default_answer(world, flags, answer, patched):
     result, specs = run_protect(world, *flags, answer=answer)
     assert (result.exception, specs) == (None, patched)
 

@@ -94,6 +94,20 @@ def test_its_pod_is_deleted_by_force_after_ten_seconds_of_silence_and_the_outage
     assert world.list_outages() == []
 
 
+def test_the_verdict_on_a_databases_writes_does_not_cover_a_workload_without_a_claim(world):
+    world.kube.change(POD, "shop-1", spec={"nodeName": "n3"})
+    world.pass_time()
+    world.crash("n3")
+    world.pass_time(11)
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.add_pod("shop", 2, "n1", READY)
+    world.pass_time(1)
+    (incident,) = world.list_incidents()
+    assert incident.data.startswith(f"For {DB}: No acknowledged write can have been lost")
+    assert (incident.data_certain, f"No claim keeps the files of {SHOP}" in incident.data) == (False, True)
+
+
 def set_ready(world, name, is_ready):
     ready = {"type": "Ready", "status": str(is_ready), "lastTransitionTime": text_of(world.time)}
     world.kube.change(POD, name, status={"conditions": [ready]})

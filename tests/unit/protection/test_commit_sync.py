@@ -13,8 +13,8 @@ from hamgr.api.status import Finding
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.controller.status.diagnosis import _add_dry_runs
-from hamgr.kube.objects import CONFIG_MAP, POD
-from hamgr.protection.commit_sync.check import check_commit_sync
+from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, POD
+from hamgr.protection.workloads import Workload
 
 FLUSH = "innodb_flush_log_at_trx_commit"
 LAZY, SAFE = f"--{FLUSH}=2", f"--{FLUSH}=1"
@@ -38,7 +38,11 @@ def make_pod(image, mounts=(), volume=None, **container):
 
 
 def check_pod(pod, data=None):
-    return "".join(each.text for each in check_commit_sync("db", [pod], {"conf": {"data": data}}.get))
+    annotations = {"hamgr.io/accept-loss": "true"}
+    if "redis" not in str(pod) and "valkey" not in str(pod):
+        annotations["hamgr.io/data-directory"] = DISK["mountPath"]
+    obj = {"metadata": {"name": "db", "namespace": "default", "annotations": annotations}, "spec": {"template": pod}}
+    return "".join(each.text for each in Workload(DEPLOYMENT, obj, ()).check_data({"conf": {"data": data}}.get))
 
 
 def check(image, files=None, env=None, **container):
@@ -115,6 +119,10 @@ def test_a_mariadb_that_syncs_gets_no_warning(manifest):
         ("mysql", "--innodb-flush-method=nosync", True),
         ("mariadb", "--debug-no-sync", True),
         ("mariadb", "--default-storage-engine=MyISAM", True),
+        ("centos/mariadb", "--log-bin", False),
+        ("mariadb:5.5", "--log-bin", False),
+        ("mongo:5", "--nojournal", True),
+        ("mongo:7", "--bind_ip_all", False),
         ("busybox", "tail -F /data/log", False),
     ],
 )
@@ -202,7 +210,8 @@ def test_a_sidecar_with_the_servers_option_file_is_not_the_server():
 def world():
     made = CheckedWorld()
     made.spec["volumes"].append({"name": "conf", "configMap": {"name": "conf"}})
-    made.spec["containers"][0] |= {"command": ["mariadbd"], "args": []}
+    made.spec["containers"][0] |= {"command": ["mariadbd"], "args": ["--datadir=/data"]}
+    made.deployment["metadata"]["annotations"] = {"hamgr.io/accept-loss": "true"}
     made.spec["containers"][0]["volumeMounts"].append({"name": "conf", "mountPath": CONF_D})
     made.kube.objects[CONFIG_MAP.path("conf", "default")] = {"data": {"a.cnf": LAZY_FILE}}
     return made
@@ -243,7 +252,8 @@ def test_a_config_map_that_hamgrd_may_not_read_is_named_and_read_by_the_caller(w
 
 def test_the_incident_says_that_rows_may_be_lost_even_if_the_setting_is_corrected_meanwhile():
     world, name = SickWorld(), "default/deployment/db"
-    world.parts.rehearsed[name] = tuple(check_commit_sync(name, [make_pod("mariadb", args=[LAZY])], {}.get))
+    world.parts.rehearsed[name] = (Finding("commits-unsynced", check("mariadb", args=[LAZY]), resource=name),)
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/accept-loss": "true"}})
     world.crash("n3")
     world.pass_time(1)
     world.parts.rehearsed.clear()
@@ -270,7 +280,19 @@ REDIS_FILE = {"/etc/redis.conf": "# appendonly no\nappendonly yes\nappendfsync a
         ("redis:7", {"args": [*SYNCED, "--dir /tmp"]}, "no claim for its directory /tmp"),
         ("redis:7", {"args": ["/etc/redis.conf"], "files": REDIS_FILE}, ""),
         ("redis:7", {"args": ["redis-server", "/etc/redis.conf", "--appendfsync", "no"], "files": REDIS_FILE}, "=no"),
-        ("redis:7", {"args": ["redis-server", "/secret/redis.conf"]}, ""),
+        ("redis:7", {"args": ["redis-server", "/secret/redis.conf"]}, "outside the unreadable file /secret/redis.conf"),
+        ("redis:7", {"args": ["/secret/redis.conf"]}, "outside the unreadable file /secret/redis.conf"),
+        ("redis:7", {"args": ["redis-server", "/secret/redis.conf", *SYNCED]}, ""),
+        ("redis:7", {"args": ["redis-server", "/etc/sentinel.conf", "--sentinel"]}, ""),
+        ("redis:7", shell("while sleep 60; do redis-cli --rdb /data/copy; done"), ""),
+        ("oliver006/redis_exporter", {}, ""),
+        ("valkey/valkey:8.1", {}, "appendonly=no in its defaults"),
+        ("valkey/valkey:8.1", {"args": ["valkey-server", *SYNCED]}, ""),
+        ("eqalpha/keydb", {}, "appendonly=no in its defaults"),
+        ("redis/redis-stack-server:7.4.0-v3", {}, "appendonly=no in its defaults"),
+        ("redis/redis-stack-server:7.4.0-v3", {"env": {"REDIS_ARGS": " ".join(SYNCED)}}, ""),
+        ("shop/store:1", {"args": ["redis-server", "--appendonly", "no"]}, "appendonly=no in its arguments"),
+        ("bitnami/valkey:8.0", {"env": {"VALKEY_DATA_DIR": "/data"}}, "it has appendfsync=everysec"),
         ("bitnami/redis:7.4", {"env": {"REDIS_DATA_DIR": "/data"}}, "appendfsync=everysec"),
         ("bitnami/redis:7.4", {"env": {"REDIS_DATA_DIR": "/data", "REDIS_EXTRA_FLAGS": "--appendfsync always"}}, ""),
         ("bitnami/redis:7.4", {"env": {"REDIS_EXTRA_FLAGS": "--appendfsync always"}}, "/bitnami/redis/data"),

@@ -1,4 +1,4 @@
-"""A database whose directory is not on its claim is refused, and one whose directory is unclear is not."""
+"""A database whose directory is not on its claim is refused, whatever its registry or publisher."""
 
 from copy import deepcopy
 
@@ -34,8 +34,8 @@ def make_container(image, claim_at, mounts=(), env=(), **fields):
 def judge(*containers, files=None, annotations=None):
     template = {"spec": {"containers": list(containers), "volumes": VOLUMES}}
     obj = {"metadata": {"name": "db", "namespace": "shop", "annotations": annotations}, "spec": {"template": template}}
-    found = Workload(DEPLOYMENT, obj, ()).check_data_directory(files and {"conf": {"data": files}}.get)
-    return found.code if found else FINE
+    found = Workload(DEPLOYMENT, obj, ()).check_data(files and {"conf": {"data": files}}.get)
+    return next((each.code for each in found if each.code in (OUTSIDE, UNSURE)), FINE)
 
 
 def shell(script):
@@ -68,11 +68,39 @@ def shell(script):
         ("postgres:18", PG, FINE),
         ("postgres:19beta1", f"{PG}/19", FINE),
         ("postgres:18", f"{PG}/data", OUTSIDE),
-        ("postgres", PG, FINE),
-        ("postgres@sha256:ab", f"{PG}/data", FINE),
+        ("postgres", PG, OUTSIDE),
+        ("postgres@sha256:ab", f"{PG}/data", OUTSIDE),
         ("postgres:latest", "/data", OUTSIDE),
-        ("lscr.io/linuxserver/mariadb:11.4", "/config", UNSURE),
-        ("example/own-mariadb:1", "/data", FINE),
+        ("lscr.io/linuxserver/mariadb:11.4", "/config", FINE),
+        ("centos/mariadb", MYSQL, FINE),
+        ("team/mariadb:10.11", MYSQL, FINE),
+        ("team/mariadb:10.11", "/var/lib/mariadb", OUTSIDE),
+        ("team/mariadb:10.11", "", OUTSIDE),
+        ("example/own-mariadb:1", "/data", OUTSIDE),
+        ("example/mysql8", "/data", OUTSIDE),
+        ("registry.example/library/mariadb:10.11.6-debian-11-r0", "/bitnami/mariadb", FINE),
+        ("registry.example/library/mysql:8.0.36-debian-12-r8", "/bitnami/mysql", FINE),
+        ("registry.example/library/postgresql:16.4.0-debian-12-r0", "/bitnami/postgresql", FINE),
+        ("percona:8.0", MYSQL, FINE),
+        ("percona/percona-server:8.4", "/data", OUTSIDE),
+        ("percona/percona-xtradb-cluster:8.0", "", OUTSIDE),
+        ("postgis/postgis:17-3.5", f"{PG}/data", FINE),
+        ("postgis/postgis:17-3.5", PG, OUTSIDE),
+        ("pgvector/pgvector:pg16", f"{PG}/data", FINE),
+        ("pgvector/pgvector:pg16", PG, OUTSIDE),
+        ("pgvector/pgvector:0.8.1-pg18-trixie", PG, FINE),
+        ("ankane/pgvector:v0.5.1", f"{PG}/data", OUTSIDE),
+        ("timescale/timescaledb:2.17.2-pg17", f"{PG}/data", FINE),
+        ("timescale/timescaledb-ha:pg17", "/home/postgres/pgdata", FINE),
+        ("citusdata/citus:13.0", f"{PG}/data", OUTSIDE),
+        ("team/postgres:1.4.2", f"{PG}/data", OUTSIDE),
+        ("quay.io/sclorg/postgresql-15-c9s", "/var/lib/pgsql/data", FINE),
+        ("mongo:7", "/data/db", FINE),
+        ("mongo:7", "/data", OUTSIDE),
+        ("bitnami/mongodb:7.0", "/bitnami/mongodb", FINE),
+        ("percona/percona-server-mongodb:7.0", "/data/db", FINE),
+        ("percona/percona-server-mongodb:7.0", MYSQL, OUTSIDE),
+        ("mongodb/mongodb-community-server:7.0-ubi8", "", OUTSIDE),
         ("redis:7", "/other", FINE),
     ],
 )
@@ -91,17 +119,30 @@ FROM_SECRET = {"envFrom": [{"secretRef": {"name": "db"}}]}
         ("mariadb", "/data", {"args": ["-h", "/data"]}, FINE),
         ("mariadb", MYSQL, {"args": ["--datadir=/data"]}, OUTSIDE),
         ("mariadb", "/data", {"args": ["--datadir=$(DIR)"], "env": {"DIR": "/data"}}, FINE),
-        ("mariadb", "/data", {"args": ["--datadir=$(DIR)"], **FROM_SECRET}, UNSURE),
-        ("mariadb", "/data", {"args": ["--defaults-file=/data/my.cnf"]}, UNSURE),
+        ("mariadb", "/data", {"args": ["--datadir=$(DIR)"], **FROM_SECRET}, OUTSIDE),
+        ("mariadb", "/data", {"args": ["--defaults-file=/data/my.cnf"]}, OUTSIDE),
         ("mariadb", "/data", FROM_SECRET, OUTSIDE),
         ("mariadb", "/data", {"command": ["docker-entrypoint.sh", "--log-bin"]}, OUTSIDE),
         ("mariadb", "/data", shell("exec docker-entrypoint.sh mariadbd"), OUTSIDE),
-        ("mariadb", "/data", shell("exec mariadbd --datadir=$DIR/db"), UNSURE),
-        ("mariadb", "/data", shell(f"ln -s /data {MYSQL}; exec mariadbd"), UNSURE),
-        ("mariadb", "/data", shell("/prepare.sh && exec mariadbd"), UNSURE),
-        ("mariadb", "/data", {"command": ["/start.sh"]}, FINE),
-        ("mariadb", "/data", {"mounts": {"/etc/mysql/conf.d": "secret"}}, UNSURE),
-        ("mariadb", "/data", {"mounts": {"/etc/mysql/conf.d": "scratch"}}, UNSURE),
+        ("mariadb", "/data", shell("exec mariadbd --datadir=$DIR/db"), OUTSIDE),
+        ("mariadb", "/data", shell(f"ln -s /data {MYSQL}; exec mariadbd"), OUTSIDE),
+        ("mariadb", "/data", shell("/prepare.sh && exec mariadbd"), OUTSIDE),
+        ("mariadb", "/data", {"command": ["/start.sh"]}, OUTSIDE),
+        ("mariadb", "/data", {"command": ["bash", "/start.sh"]}, OUTSIDE),
+        ("mariadb", "/data", {"command": ["supervisord"], "ports": [{"containerPort": 3306}]}, OUTSIDE),
+        ("mariadb", MYSQL, {"command": ["/start.sh"], **FROM_SECRET}, FINE),
+        ("mariadb", "/data", {"args": ["--datadir=/data/$(POD)"], **FROM_SECRET}, FINE),
+        ("shop/store:1", "/data", {"command": ["mariadbd"]}, OUTSIDE),
+        ("shop/store:1", MYSQL, {"command": ["mariadbd"]}, FINE),
+        ("shop/store:1", "", {"args": ["mongod", "--bind_ip_all"]}, OUTSIDE),
+        ("mongo:7", "/data", {"args": ["--dbpath", "/data/mongo"]}, FINE),
+        ("mongo:7", "/data/db", {"command": ["mongod", "--dbpath=/tmp/db"]}, OUTSIDE),
+        ("postgres", f"{PG}/data", {"env": {"PGDATA": f"{PG}/data/pgdata"}}, FINE),
+        ("postgres:17", f"{PG}/data", FROM_SECRET, FINE),
+        ("team/postgres:17", PG, {"env": {"PGDATA": f"{PG}/data/pgdata"}}, OUTSIDE),
+        ("team/postgres:17", f"{PG}/data", {"env": {"POSTGRESQL_DATA_DIR": "/scratch"}}, OUTSIDE),
+        ("mariadb", "/data", {"mounts": {"/etc/mysql/conf.d": "secret"}}, OUTSIDE),
+        ("mariadb", "/data", {"mounts": {"/etc/mysql/conf.d": "scratch"}}, OUTSIDE),
         ("mariadb", "/data", {"mounts": {"/docker-entrypoint-initdb.d": "secret"}}, OUTSIDE),
         ("mariadb", "/backups", {"mounts": {MYSQL: "scratch"}}, OUTSIDE),
         ("mariadb", "/backups", {"mounts": {MYSQL: "nfs"}}, FINE),
@@ -111,20 +152,20 @@ FROM_SECRET = {"envFrom": [{"secretRef": {"name": "db"}}]}
         ("postgres:17", PG, {"env": {"PGDATA": f"{PG}/data/pgdata"}}, OUTSIDE),
         ("postgres:18", f"{PG}/data", {"env": {"PGDATA": f"{PG}/data/pgdata"}}, FINE),
         ("postgres:17", f"{PG}/data", {"env": {"PGDATA": "/pgdata"}, **FROM_SECRET}, OUTSIDE),
-        ("postgres:17", "/data", FROM_SECRET, UNSURE),
+        ("postgres:17", "/data", FROM_SECRET, OUTSIDE),
         ("postgres:17", "/data", {"args": ["-D", "/data"]}, FINE),
         ("postgres:17", "/data", {"args": ["-c", "data_directory=/data/pg"]}, FINE),
-        ("postgres:17", "/data", {"args": ["-c", "config_file=/data/pg.conf"]}, UNSURE),
+        ("postgres:17", "/data", {"args": ["-c", "config_file=/data/pg.conf"]}, OUTSIDE),
         ("postgres:17", "/data", shell("export PGDATA=/data/pg; exec postgres"), FINE),
         ("postgres:17", "/data", shell("postgres -D /data/pg & find /tmp/postgres -delete; wait"), FINE),
         ("postgres:17", "/data", shell("if true; then exec gosu postgres postgres; fi"), OUTSIDE),
         ("postgres:17", "/data", shell("launcher /usr/lib/postgresql/17/bin/postgres"), OUTSIDE),
-        ("postgres:17", "/data", shell("export PGDATA=$BASE/pg; exec postgres"), UNSURE),
+        ("postgres:17", "/data", shell("export PGDATA=$BASE/pg; exec postgres"), OUTSIDE),
         ("bitnami/postgresql", "/data", {"env": {"POSTGRESQL_VOLUME_DIR": "/data"}}, FINE),
         ("bitnami/postgresql", "/data", {"env": {"PGDATA": "/data/pg"}}, FINE),
     ],
 )
-def test_arguments_variables_and_mounts_move_the_directory_or_make_it_unclear(image, claim_at, fields, expected):
+def test_only_a_setting_that_hamgr_can_read_moves_the_directory(image, claim_at, fields, expected):
     assert judge(make_container(image, claim_at, **fields)) == expected
 
 
@@ -135,7 +176,9 @@ def test_arguments_variables_and_mounts_move_the_directory_or_make_it_unclear(im
         ("/data", {"a.cnf": "[mysqld]\ndatadir = /data/db"}, FINE),
         ("/data", {"a.cnf": "[mysqld]\nmax_connections = 9"}, OUTSIDE),
         (MYSQL, {"a.cnf": "[mysqld]\ndatadir = /data"}, OUTSIDE),
-        ("/data", {"a.cnf": "!include /data/own.cnf"}, UNSURE),
+        ("/data", {"a.cnf": "!include /data/own.cnf"}, OUTSIDE),
+        (MYSQL, None, FINE),
+        ("", None, OUTSIDE),
     ],
 )
 def test_an_option_file_from_a_config_map_counts_once_it_is_read(claim_at, files, expected):
@@ -157,6 +200,46 @@ def test_an_option_file_from_a_config_map_counts_once_it_is_read(claim_at, files
 )
 def test_a_sidecar_that_only_uses_the_image_is_ignored(fields):
     assert judge(make_container("example/shop", "/data"), make_container("postgres:17", "/backups", **fields)) == FINE
+
+
+@pytest.mark.parametrize(
+    ("image", "fields"),
+    [
+        ("prom/mysqld-exporter:v0.15.1", {}),
+        ("quay.io/prometheuscommunity/postgres-exporter", {}),
+        ("percona/mongodb_exporter:0.43", {}),
+        ("percona/percona-xtradb-cluster-operator:1.15.0", {}),
+        ("percona/percona-xtrabackup:8.0", {}),
+        ("ghcr.io/mariadb-operator/mariadb-operator:0.36.0", {}),
+        ("mysql/mysql-router:8.0", {}),
+        ("proxysql/proxysql", {}),
+        ("mariadb/maxscale", {}),
+        ("postgrest/postgrest", {}),
+        ("mongo-express", {}),
+        ("zabbix/zabbix-server-mysql", {}),
+        ("team/shop-mysql:3", {"ports": [{"containerPort": 8080}]}),
+        ("mongo:7", {"command": ["mongos", "--configdb", "config/a"]}),
+        ("mariadb:11.4", {"command": ["/scripts/backup.sh"]}),
+        ("postgres:17", {"command": ["docker-entrypoint.sh", "psql"]}),
+    ],
+)
+def test_clients_exporters_proxies_and_operators_are_no_servers(image, fields):
+    assert judge(make_container(image, "", **fields)) == FINE
+
+
+def test_mongodbs_configuration_file_names_its_directory():
+    server = make_container("mongo:7", "/srv", {"/conf": "conf"}, args=["--config", "/conf/mongod.yaml"])
+    assert judge(server, files={"mongod.yaml": "storage:\n  # dbPath: /old\n  dbPath: '/srv/db'\n"}) == FINE
+    assert judge(server, files={"mongod.yaml": "net: {port: 1}"}) == OUTSIDE
+
+
+def test_the_finding_says_how_to_ask_the_server_and_fills_in_no_path():
+    template = {"spec": {"containers": [make_container("pgvector/pgvector", PG)], "volumes": VOLUMES}}
+    obj = {"metadata": {"name": "db", "namespace": "shop"}, "spec": {"template": template}}
+    text = Workload(DEPLOYMENT, obj, ()).explain_data_outside_claim()
+    assert "tag does not show" in text
+    assert "`SHOW data_directory`. If that is on no claim, take a dump" in text
+    assert text.endswith("hamgr.io/data-directory=PATH`")
 
 
 def test_sidecars_neither_hide_nor_cause_an_alarm():
@@ -200,15 +283,16 @@ def test_the_status_says_no_and_neither_a_fence_nor_a_drill_takes_the_pod(monkey
     assert [each.code for each in status.found].count(OUTSIDE) == 1
     assert world.describe_target() is None
     monkeypatch.setattr(drill, "fetch_checked", lambda _store: status)
-    with pytest.raises(CommandError, match="Take a dump before any restart"):
+    with pytest.raises(CommandError, match="take a dump before any restart"):
         drill._require_whole(None)
     world.lead()  # the next leader knows it before its own first dry run
     world.publish()
     assert world.describe_target() is None
 
 
-def test_an_unclear_directory_is_a_notice_and_fails_over():
-    world = make_world("example/mariadb:11.4")
+def test_a_config_map_that_hamgrd_may_not_read_refuses_nothing():
+    world = make_world(mounts={"/etc/mysql/conf.d": "conf"})
+    world.kube.refusals.append(("GET", "/configmaps/", 403, 'User "hamgrd" cannot get resource "configmaps"'))
     status = world.start().settle()
     assert (UNSURE in [each.code for each in status.notices], render_oneline(status)[1]) == (True, 0)
     assert world.describe_target().keep == ""
@@ -225,8 +309,9 @@ def test_a_crashing_server_is_moved_off_a_sick_node_only_if_its_data_is_on_the_c
     assert len(world.list_moves()) == moves
 
 
-def test_a_database_without_any_claim_cannot_fail_over():
-    world = make_world()
+@pytest.mark.parametrize("image", ["mariadb:11.4", "team/mariadb:10.11"])
+def test_a_database_without_any_claim_cannot_fail_over(image):
+    world = make_world(image)
     world.spec["volumes"] = [{"name": "data", "emptyDir": {}}]
     world.spec["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": MYSQL}]
     assert str(dict(Verdicts(world.start().settle()).judge_all())[world.name]) == "no (data-outside-claim)"

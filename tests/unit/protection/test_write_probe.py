@@ -42,15 +42,15 @@ def test_the_probe_does_not_create_a_missing_directory(tmp_path):
 
 
 def test_the_probe_is_recognized_and_never_wraps_itself():
-    probe = make_write_probe(make_server("/it's data", exec={"command": ["true"]}))
+    probe = make_write_probe(make_server("/it's data", exec={"command": ["true"]}), "/it's data")
     patched = make_server("/it's data", **probe)
     assert (has_write_probe(patched), is_slow_to_fail(patched), list_old_files(probe)) == (True, False, [])
-    assert make_write_probe(patched) == probe
+    assert make_write_probe(patched, "/it's data") == probe
 
 
 @pytest.mark.parametrize("own", [{}, {"exec": {"command": ["true"]}, "periodSeconds": 7, "failureThreshold": 1}])
 def test_the_probe_outlasts_a_stall_of_three_minutes(own):
-    probe = make_write_probe(make_server("/data", **own))
+    probe = make_write_probe(make_server("/data", **own), "/data")
     assert probe["periodSeconds"] * (probe["failureThreshold"] - 1) > 180
 
 
@@ -76,7 +76,7 @@ def test_a_client_that_a_shell_starts_as_its_child_is_slow_to_fail():
 
 
 def test_an_image_that_may_lack_a_shell_gets_no_probe():
-    assert make_write_probe(make_server("/data", image="etcd:3.6")) is None
+    assert make_write_probe(make_server("/data", image="etcd:3.6"), "/data") is None
 
 
 def test_the_old_probe_is_recognized_with_all_of_its_files():
