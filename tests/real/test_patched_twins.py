@@ -263,10 +263,10 @@ def test_a_database_outside_its_claim_is_never_restarted(stage):
     yield [db]
     cluster, old = stage.cluster, uid_of(db.pod)
     for flags in ((), ("--fix",)):
-        assert "Take a dump before any restart" in db.protect(*flags, check=False)
+        assert "take a dump before any restart" in db.protect(*flags, check=False)
     cluster.kubectl("label", f"deployment/{db.name}", "hamgr.io/protect=true")
     stage.until(lambda: "data-outside-claim" in stage.list_codes(db), "the status says no")
-    assert "Take a dump before any restart" in cluster.run_plugin("drill", "pod", db.id, "--yes", check=False)
+    assert "take a dump before any restart" in cluster.run_plugin("drill", "pod", db.id, "--yes", check=False)
     assert (uid_of(db.pod), db.list_lost_keys()) == (old, set())
     with crashing(cluster, db.home):
         stage.until(lambda: not stage.is_node_ready(db.home), "the node turns NotReady")

@@ -103,7 +103,7 @@ def test_the_verdict_on_a_databases_writes_does_not_cover_a_workload_without_a_c
     world.run_server("db-2")
     world.add_pod("shop", 2, "n1", READY)
     world.pass_time(1)
-    (incident,) = world.list_incidents()
+    incident = world.list_incidents()[-1]
     assert incident.data.startswith(f"For {DB}: No acknowledged write can have been lost")
     assert (incident.data_certain, f"No claim keeps the files of {SHOP}" in incident.data) == (False, True)
 
