@@ -90,7 +90,8 @@ def await_new_pods(kube: Kube, workload: Workload, read_status: Callable[[], Sta
         now = _read_again(kube, workload)
         if workload.kind is STATEFUL_SET:
             _delete_crashing_pods(kube, now)
-        if _is_rolled_out(now.obj) and (read_status is None or _is_answering(read_status(), now)):
+        is_ready_now = _is_rolled_out(now.obj) and (read_status is None or _is_answering(read_status(), now))
+        if is_ready_now and not any(is_port_still_closed(kube.config, now, pod) for pod in now.pods):
             return now.pods
         has_start = any(uid_of(pod) not in old and _is_in_first_run(pod) for pod in now.pods)
         waited_s = time.monotonic() - began

@@ -186,7 +186,7 @@ def pass_minutes_in_the_wait(monkeypatch, on_sleep=lambda _minutes: None):
         clock.minutes += 1
         on_sleep(clock.minutes)
 
-    fake = SimpleNamespace(monotonic=lambda: clock.minutes * 60, sleep=sleep)
+    fake = SimpleNamespace(monotonic=lambda: clock.minutes * 60, sleep=sleep, time=time.time)
     monkeypatch.setattr(_restart_wait, "time", fake)
     return clock
 
@@ -210,6 +210,15 @@ def test_the_price_precedes_the_patch_and_the_undo_precedes_the_wait(world, monk
     shown = " ".join(result.output.split())
     places = [shown.index(each) for each in ("hangs in that hour", "patch is applied", "rollout undo", "Waiting for")]
     assert places == sorted(places)
+
+
+def test_the_wait_lasts_until_the_port_is_open_of_a_server_that_the_leader_has_never_reached(world, monkeypatch):
+    del world.server["readinessProbe"]
+    monkeypatch.setattr(world.kube, "patch_strategic", lambda *_: set_pod(world))
+    clock = pass_minutes_in_the_wait(monkeypatch)
+    world.server["ports"] = [{"containerPort": 3306}]
+    monkeypatch.setattr(_restart_wait, "list_open_ports", lambda *_: {3306} if clock.minutes >= 10 else set())
+    assert (run_protect(world, "--yes", "--fix")[0].exception, clock.minutes) == (None, 10)
 
 
 def test_the_wait_lasts_until_the_leader_has_heard_the_server_of_a_ready_pod(world, monkeypatch):
