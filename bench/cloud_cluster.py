@@ -21,7 +21,7 @@ from hamgr_sandbox.chart_etcd import ChartEtcd
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED, example_objects
+from hamgr_sandbox.examples import EXAMPLES, REPLICATED, example_objects, read_example
 from hamgr_sandbox.layout import CLUSTER_NAME, REAL, Options
 from hamgr_sandbox.real.registry import LIMIT_FILE
 from hamgr_sandbox.real.tools import run_client
@@ -61,7 +61,7 @@ T = TypeVar("T")
 
 def make_deployment(system: str) -> list[Obj]:
     """Return the tutorial's MariaDB under the system's name."""
-    text = (EXAMPLES / "mariadb-deployment.yaml").read_text().replace(": mariadb\n", f": {system}\n")
+    text = read_example("mariadb-deployment.yaml").replace(": mariadb\n", f": {system}\n")
     claim, deployment, service = yaml.safe_load_all(text.replace("mariadb-data", f"{system}-data"))
     pod = deployment["spec"]["template"]["spec"]
     if system == "protected" or system in LARGE_SYSTEMS:

@@ -16,7 +16,7 @@ from pathlib import Path
 from fixtures.browser import browser
 from fixtures.ports import free_port
 from fixtures.protected_cluster import ProtectedCluster
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 
 from hamgr.kube.pods import node_of
 
@@ -39,7 +39,7 @@ async def take(address: str) -> None:
 def protect_database(cluster: ProtectedCluster) -> None:
     """Start the manual's MariaDB, and protect it."""
     cluster.await_hamgr()
-    cluster.kubectl("apply", f"--filename={EXAMPLES / 'mariadb-deployment.yaml'}")
+    cluster.kubectl("apply", "--filename=-", stdin=read_example("mariadb-deployment.yaml"))
     cluster.find_user("mariadb-data")
     cluster.run_plugin("protect", "deployment/mariadb", "--yes")
     cluster.await_whole(1)

@@ -108,7 +108,7 @@ class ServiceAgent(Agent):
                 "type",
                 "Type of the Service, if hamgr creates it",
                 type="select",
-                default="LoadBalancer",
+                default="ClusterIP",
                 choices=("ClusterIP", "NodePort", "LoadBalancer"),
             ),
         ),

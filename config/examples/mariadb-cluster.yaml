@@ -1,5 +1,5 @@
 # What hamgr keeps running: the MariaDB of mariadb.yaml on one node at a time.
-#   kubectl apply -f config/examples/mariadb.yaml
+#   kubectl apply -f config/examples/mariadb.yaml     # after you have created its Secret
 #   hamgr verify config/examples/mariadb-cluster.yaml
 #   hamgr apply -f config/examples/mariadb-cluster.yaml
 cluster: sandbox          # the name in hamgrd's settings

@@ -1,4 +1,7 @@
-# The tutorial's MariaDB: one replica, one disk, a load balancer. To protect it:
+# The tutorial's MariaDB: one replica, one disk, a Service.
+# Create the password first:
+#   kubectl create secret generic mariadb --from-literal=root-password="$(openssl rand -hex 16)"
+# To protect it:
 #   kubectl hamgr protect deployment/mariadb
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -31,7 +34,7 @@ spec:
           image: mariadb:10.11
           env:
             - name: MARIADB_ROOT_PASSWORD
-              value: change-me
+              valueFrom: {secretKeyRef: {name: mariadb, key: root-password}}
           ports:
             - containerPort: 3306
           readinessProbe:
@@ -51,7 +54,7 @@ kind: Service
 metadata:
   name: mariadb
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app: mariadb
   ports:

@@ -1,19 +1,8 @@
 # The Kubernetes objects of replicated-pair.yaml and replicated-three.yaml: a StatefulSet scaled to 0, whose pods hamgr
 # runs with its claims. To take over an existing StatefulSet with its data, scale it to 0, and keep whenScaled: Retain.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: mariadb
-stringData:
-  root-password: change-me
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: mariadb-replica
-stringData:
-  password: change-me-too
----
+# Create the passwords first:
+#   kubectl create secret generic mariadb --from-literal=root-password="$(openssl rand -hex 16)"
+#   kubectl create secret generic mariadb-replica --from-literal=password="$(openssl rand -hex 16)"
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -111,7 +100,7 @@ kind: Service
 metadata:
   name: mariadb-rw
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     hamgr.io/resource: mariadb
     hamgr.io/role: active
@@ -125,7 +114,7 @@ kind: Service
 metadata:
   name: mariadb-ro
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     hamgr.io/resource: mariadb
     hamgr.io/reads: "yes"

@@ -1,9 +1,8 @@
 # The Kubernetes objects of several-databases.yaml: for each database a claim, and a Deployment that is scaled to 0.
-apiVersion: v1
-kind: Secret
-metadata: {name: databases}
-stringData: {orders: change-me, stock: change-me, reports: change-me}
----
+# Create the passwords first:
+#   kubectl create secret generic databases --from-literal=orders="$(openssl rand -hex 16)" \
+#     --from-literal=stock="$(openssl rand -hex 16)" \
+#     --from-literal=reports="$(openssl rand -hex 16)"
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: orders}

@@ -1,12 +1,7 @@
-# The Kubernetes objects of the example: a single MariaDB on a ReadWriteOnce disk behind a load balancer.
+# The Kubernetes objects of the example: a single MariaDB on a ReadWriteOnce disk behind a Service.
 # The Deployment is scaled to 0: hamgr takes its pod template and runs the pod itself.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: mariadb
-stringData:
-  root-password: change-me
----
+# Create the password first:
+#   kubectl create secret generic mariadb --from-literal=root-password="$(openssl rand -hex 16)"
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -78,7 +73,7 @@ kind: Service
 metadata:
   name: mariadb
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app: mariadb
     hamgr.io/role: active

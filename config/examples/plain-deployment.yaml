@@ -1,4 +1,7 @@
-# A MariaDB as it often runs without hamgr: one replica, one disk, a load balancer. To protect it:
+# A MariaDB as it often runs without hamgr: one replica, one disk, a Service.
+# Create the password first:
+#   kubectl create secret generic mariadb --from-literal=root-password="$(openssl rand -hex 16)"
+# To protect it:
 #   kubectl hamgr protect deployment/mariadb
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -31,7 +34,7 @@ spec:
           image: mariadb-safe:10.11   # the real sandbox's image with mysqld_safe; elsewhere use mariadb:10.11
           env:
             - name: MYSQL_ROOT_PASSWORD
-              value: change-me
+              valueFrom: {secretKeyRef: {name: mariadb, key: root-password}}
           ports:
             - containerPort: 3306
           volumeMounts:
@@ -47,7 +50,7 @@ kind: Service
 metadata:
   name: mariadb
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app: mariadb
   ports:

@@ -1,6 +1,6 @@
 # A virtual IP in front of a MariaDB pod, for clusters without a load balancer (docs/modes/local-resources.md).
 # Each node runs hamgr-execd and allows ocf:heartbeat:IPaddr2. The pod must listen on its node:
-#   kubectl apply -f config/examples/mariadb.yaml
+#   kubectl apply -f config/examples/mariadb.yaml     # after you have created its Secret
 #   kubectl patch deployment mariadb -p '{"spec": {"template": {"spec": {"hostNetwork": true}}}}'
 cluster: sandbox
 nodes: [n1, n2, n3]

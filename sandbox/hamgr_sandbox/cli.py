@@ -199,6 +199,21 @@ def _node_line(node: Any) -> str:
     return "  ".join(words)
 
 
+@sandbox.command()
+@click.argument("name", metavar="FILE")
+def example(name: str) -> None:
+    """Print a manifest of config/examples with load balancers and root's password `change-me`.
+
+    For example: hamgr sandbox example mariadb.yaml | kubectl apply -f -
+    """
+    from hamgr_sandbox.examples import read_example
+
+    try:
+        click.echo(read_example(Path(name).name), nl=False)
+    except OSError as error:
+        _fail(f"cannot read {error.filename}: {error.strerror}", Exit.NO_INPUT)
+
+
 @sandbox.command("add-node")
 @click.argument("node", required=False)
 @_command

@@ -20,11 +20,32 @@ _COLLECTIONS = {
     "Service": "/api/v1/namespaces/default/services",
     "PodDisruptionBudget": "/apis/policy/v1/namespaces/default/poddisruptionbudgets",
 }
+PASSWORD = "change-me"
+_ROOT_SECRET = {"mariadb": {"root-password": PASSWORD}}
+_SECRETS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
+    "mariadb.yaml": _ROOT_SECRET,
+    "mariadb-replicated.yaml": _ROOT_SECRET | {"mariadb-replica": {"password": f"{PASSWORD}-too"}},
+    "mariadb-several.yaml": {"databases": dict.fromkeys(("orders", "stock", "reports"), PASSWORD)},
+}
+_ROOT_REFERENCE = "valueFrom: {secretKeyRef: {name: mariadb, key: root-password}}"
+
+
+def read_example(name: str) -> str:
+    """Return an example's manifest with what clients in a sandbox need: load balancers, and a known password.
+
+    The two plain Deployments get the password as a literal, so that a renamed copy needs no other object.
+    """
+    text = (EXAMPLES / name).read_text().replace("type: ClusterIP", "type: LoadBalancer")
+    secrets = (
+        yaml.safe_dump({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": secret}, "stringData": data})
+        for secret, data in _SECRETS.get(name, {}).items()
+    )
+    return "---\n".join([*secrets, text.replace(_ROOT_REFERENCE, f"value: {PASSWORD}")])
 
 
 def example_objects(name: str) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Each object of a file there, with the collection that it belongs to."""
-    for obj in yaml.safe_load_all((EXAMPLES / name).read_text()):
+    """Each object of `read_example`, with the collection that it belongs to."""
+    for obj in yaml.safe_load_all(read_example(name)):
         yield _COLLECTIONS[obj["kind"]], obj
 
 

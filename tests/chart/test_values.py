@@ -38,7 +38,9 @@ def render(text):
 
 
 def find_presets(objects):
-    return read_presets(objects["ConfigMap", "hamgr"]["data"].get("presets.yaml", ""), cluster_file_levels())
+    secret = objects.get(("Secret", "hamgr-presets"))
+    text = base64.b64decode(secret["data"]["presets.yaml"]).decode() if secret else ""
+    return read_presets(text, cluster_file_levels())
 
 
 def find_pod(objects):
@@ -71,13 +73,26 @@ def test_fencing_values_reach_hamgrd_with_the_right_to_their_secret():
     assert objects["Role", "hamgrd-fence-secrets"]["rules"][0]["resourceNames"] == ["pdu"]
 
 
-def test_a_pasted_url_is_only_in_a_secret_and_no_secret_is_needed_to_start():
+def test_a_pasted_url_is_only_in_a_secret_and_no_alerts_secret_is_needed_to_start():
     values = "{caSecret: ca, alerts: [{id: a, webhook: 'https://example.com/T0KEN'}, {id: b, webhook: secret/b}]}"
     objects, _ = render(values)
     assert base64.b64decode(objects["Secret", "hamgr-alert-urls"]["data"]["a"]) == b"https://example.com/T0KEN"
     assert "T0KEN" not in str(objects)
-    _, *sources = find_pod(objects)["spec"]["volumes"][0]["projected"]["sources"]
+    _, _, *sources = find_pod(objects)["spec"]["volumes"][0]["projected"]["sources"]
     assert [each["secret"]["optional"] for each in sources] == [True] * 3
+    assert find_pod(render(values.replace("T0KEN", "NEW"))[0]) != find_pod(objects)
+
+
+def test_the_passwords_of_devices_and_alerts_are_only_in_a_secret():
+    values = """
+    fencing: {levels: [volume, pdu], devices: [{id: pdu, agent: fence_ipmilan, params: {password: T0KEN}}]}
+    alerts: [{id: mail, path: mail.sh, params: {smtp_password: T0KEN}, recipients: [{value: T0KEN}]}]
+    """
+    objects, _ = render(values)
+    presets = find_presets(objects)
+    assert (repr(presets.section).count("T0KEN"), presets.problems) == (3, {})
+    assert "T0KEN" not in str((objects, presets.publish()))
+    assert {"secret": {"name": "hamgr-presets"}} in find_pod(objects)["spec"]["volumes"][0]["projected"]["sources"]
     assert find_pod(render(values.replace("T0KEN", "NEW"))[0]) != find_pod(objects)
 
 
@@ -146,7 +161,7 @@ def test_an_invalid_value_that_earlier_charts_ignored_is_named_by_the_notes_and_
     assert (warnings, problem.partition(": it must ")[0]) == ([named], named)
     assert named.startswith(*presets.problems)
     assert presets.section == find_presets(render(valid_part)[0]).section
-    assert "T0KEN" not in str(objects)
+    assert "T0KEN" not in str((objects, presets))
     assert ("Secret", "hamgr-alert-urls") not in objects
 
 

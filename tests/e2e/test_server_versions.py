@@ -10,7 +10,7 @@ from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, runn
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS, SINGLE_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED, SINGLE
+from hamgr_sandbox.examples import REPLICATED, SINGLE, read_example
 from hamgr_sandbox.images.mariadb import SERVERS
 
 pytestmark = [
@@ -37,7 +37,7 @@ class MySqlCluster(SetCluster):
 
 
 def with_container(application, tmp_path, **changes):
-    objects = list(yaml.safe_load_all((EXAMPLES / application.objects).read_text()))
+    objects = list(yaml.safe_load_all(read_example(application.objects)))
     (workload,) = (each for each in objects if each["kind"] in ("Deployment", "StatefulSet"))
     workload["spec"]["template"]["spec"]["containers"][0].update(changes)
     (tmp_path / "objects.yaml").write_text(yaml.safe_dump_all(objects))

@@ -4,7 +4,7 @@ import pytest
 import yaml
 from fixtures.back_end import KUBERNETES
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, shell
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED
+from hamgr_sandbox.examples import EXAMPLES, REPLICATED, read_example
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import is_ready
@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 def apply_objects(stage, image, directory, files):
     """Apply the example with this image, and with these files in a directory of its container."""
-    objects, name = list(yaml.safe_load_all((EXAMPLES / REPLICATED.objects).read_text())), directory.split("/")[1]
+    objects, name = list(yaml.safe_load_all(read_example(REPLICATED.objects))), directory.split("/")[1]
     (pod,) = (each["spec"]["template"]["spec"] for each in objects if each["kind"] == "StatefulSet")
     pod["volumes"] = [{"name": name, "configMap": {"name": name, "defaultMode": 0o755}}]
     pod["containers"][0]["image"] = image

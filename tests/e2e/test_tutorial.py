@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.
 PAGE = ROOT / "docs/develop/tutorial.md"
 TASK_PAGES = [ROOT / f"docs/{name}.md" for name in ("modes/adopt", "modes/operations", "reference/nodes", "modes/pods")]
 SEPARATOR = "end-of-block\n"
-SET_PASSWORD = "export MYSQL_PWD=change-me\n"
+EXPOSE = """kubectl patch service SERVICE -p '{"spec":{"type":"LoadBalancer"}}'\n"""
 FILL = "CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY) SELECT seq AS id FROM shop.seq_1_to_100"
 COUNT = "SELECT COUNT(*) FROM shop.orders"
 ALLOW_EXPANSION = """kubectl patch storageclass sandbox-disk -p '{"allowVolumeExpansion":true}'\n"""
@@ -72,10 +72,11 @@ def make_query(service, sql):
 def test_the_replication_page(tmp_path):
     """The rows are counted after both disks were replaced."""
     page = ROOT / "docs/modes/replication.md"
-    start = f'hamgr sandbox up\neval "$(hamgr sandbox env)"\n{SET_PASSWORD}'
+    start = 'hamgr sandbox up\neval "$(hamgr sandbox env)"\n'
     set_up, settle, show, switch_over, show_claims, stop_1, replace_1, stop_0, replace_0, grow = list_commands(page)
     fill, count = make_query("mariadb-rw", FILL), make_query("mariadb-rw", COUNT)
-    commands = [start, set_up, settle, show, fill, show_claims, stop_1, replace_1, settle, switch_over, settle]
+    commands = [start, set_up, EXPOSE.replace("SERVICE", "mariadb-rw"), settle, show, fill]
+    commands += [show_claims, stop_1, replace_1, settle, switch_over, settle]
     warned, grown = (f"{RESIZE.replace('CLAIM', f'data-mariadb-{n}')}hamgr doctor || true\n" for n in (0, 1))
     commands += [
         stop_0,
@@ -103,7 +104,7 @@ def test_the_replication_page(tmp_path):
 def test_the_backup_page(tmp_path):
     """The rows are dropped twice: the dump restores them for the snapshot, which restores them again."""
     page = ROOT / "docs/reference/backup.md"
-    start = f"{list_commands(PAGE)[0]}{SET_PASSWORD}hamgr protect deployment/mariadb --yes\n"
+    start = f"{list_commands(PAGE)[0]}{EXPOSE.replace('SERVICE', 'mariadb')}hamgr protect deployment/mariadb --yes\n"
     dump, load, *restore_disk = list_commands(page)
     fill, drop, count = (make_query("mariadb", sql) for sql in (FILL, "DROP DATABASE shop", COUNT))
     why = "hamgr why deployment/mariadb\n"

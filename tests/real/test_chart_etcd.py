@@ -4,7 +4,7 @@ import pytest
 from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 
 from hamgr.kube.objects import name_of, uid_of
 
@@ -16,7 +16,7 @@ SETTINGS = "--set=etcd.size=1Gi,etcd.replaceAfter=10s"
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     with ProtectedCluster(tmp_path_factory.mktemp("etcd") / "sandbox").installed(SETTINGS) as made:
-        made.kubectl("apply", f"--filename={EXAMPLES / 'plain-deployment.yaml'}")
+        made.kubectl("apply", "--filename=-", stdin=read_example("plain-deployment.yaml"))
         made.await_hamgr()
         with made.writing_rows("mariadb"):
             made.run_plugin("adopt", "deployment/mariadb", "--yes")

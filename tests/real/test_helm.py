@@ -6,7 +6,7 @@ import pytest
 from fixtures.real_cluster import CLUSTER_FILE, SYSTEM, ChartCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.control import HAMGRD_USER
 
 pytestmark = pytest.mark.timeout(900)
@@ -23,7 +23,7 @@ def cluster(tmp_path_factory):
         made.sandbox.up()
         made.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=baseline")
         made.install("--set=etcd.size=2Gi")
-        made.kubectl("apply", f"--filename={EXAMPLES / 'mariadb.yaml'}")
+        made.kubectl("apply", "--filename=-", stdin=read_example("mariadb.yaml"))
         made.kubectl("create", "configmap", "hamgr-claims", "--from-literal=mariadb-data=disk")
         made.until(lambda: len(made.ready_pods()) == 6)
         made.run_hamgr("apply", "-f", "-", stdin=CLUSTER_FILE)

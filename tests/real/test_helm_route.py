@@ -10,7 +10,7 @@ import pytest
 from fixtures.manual import ROOT
 from fixtures.mariadb_cluster import running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.tools import find_program
 from hamgr_sandbox.seed import ZONAL_CLASS
 
@@ -34,7 +34,7 @@ class HelmCluster(ZonedCluster):
         chart, self.password = self.sandbox.layout.root.parent / "chart", "change-me"
         (chart / "templates").mkdir(parents=True)
         (chart / "Chart.yaml").write_text("apiVersion: v2\nname: db\nversion: 1.0.0\n")
-        text = (EXAMPLES / "mariadb-deployment.yaml").read_text().replace(":10.11", ":{{ .Values.tag }}")
+        text = read_example("mariadb-deployment.yaml").replace(":10.11", ":{{ .Values.tag }}")
         text = text.replace("  accessModes:", f"  storageClassName: {ZONAL_CLASS}\n  accessModes:")
         (chart / "templates/db.yaml").write_text(text)
         self.run_shell("helm install db ./chart --set tag=10.11.11")

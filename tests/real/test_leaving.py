@@ -15,7 +15,7 @@ from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from fixtures.zoned_cluster import log
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.seed import ZONAL_CLASS
 
 from hamgr.kube.objects import LABEL_ROLE, labels_of
@@ -24,7 +24,7 @@ from hamgr.kube.pods import node_of
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 SHOP = "shop"
 NOISE_S = 2.0  # four nodes share the processors, and a client repeats a lost connection attempt after a second
-MANIFEST = (EXAMPLES / "mariadb-deployment.yaml").read_text().replace("20Gi", "1Gi")
+MANIFEST = read_example("mariadb-deployment.yaml").replace("20Gi", "1Gi")
 MANIFEST = MANIFEST.replace("  accessModes:", f"  storageClassName: {ZONAL_CLASS}\n  accessModes:")
 
 

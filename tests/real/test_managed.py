@@ -10,13 +10,13 @@ import pytest
 from fixtures.real_cluster import SYSTEM, ChartCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.demo.writer import longest_outage
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 
 from hamgr.kube.objects import name_of, uid_of
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
-MANIFESTS = f"--filename={EXAMPLES / 'plain-deployment.yaml'}"
+MANIFESTS = read_example("plain-deployment.yaml")
 SERVICE = "/api/v1/namespaces/default/services/mariadb"
 
 
@@ -40,7 +40,7 @@ def cluster(tmp_path):
     try:
         made.sandbox.up()
         made.kubectl("delete", "namespace", "hamgr-system")
-        made.kubectl("apply", MANIFESTS)
+        made.kubectl("apply", "--filename=-", stdin=MANIFESTS)
         made.until(made.quiet)
         prepare(made)
         yield made
@@ -74,7 +74,7 @@ def test_no_row_is_lost_from_adoption_to_uninstall(cluster):
             cluster.await_protection()
             sandbox.kill_container(name_of(cluster.active_pod()))
         with step("manifests applied again"):
-            cluster.kubectl("apply", MANIFESTS)
+            cluster.kubectl("apply", "--filename=-", stdin=MANIFESTS)
         with step("host crashed"):
             cluster.await_protection()
             host = cluster.serving_node()

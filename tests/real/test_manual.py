@@ -17,7 +17,7 @@ from fixtures.manual import GUIDE, ROOT, find_prose_command, list_commands, list
 from fixtures.manual_reader import Reader
 from fixtures.protected_cluster import ProtectedCluster
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr import __version__
@@ -62,7 +62,7 @@ class ShopCluster(ProtectedCluster):
         (other,) = set(self.sandbox.node_names) - set(self.list_attacher_nodes())
         self.kubectl("cordon", other)
         self.kubectl("create", "namespace", "shop")
-        self.kubectl("apply", "--namespace=shop", f"--filename={EXAMPLES / 'mariadb-deployment.yaml'}")
+        self.kubectl("apply", "--namespace=shop", "--filename=-", stdin=read_example("mariadb-deployment.yaml"))
         self.kubectl("create", "deployment", "web", "--namespace=shop", "--image=busybox:1", "--", "sh", "-c", IDLE)
         self.find_database()
         self.until(self.list_application_nodes)

@@ -24,7 +24,8 @@ CHANGES = {
     "python3 -m venv /opt/hamgr && /opt/hamgr/bin/pip install .": "",
     START: f"echo 'boot-id-file: {BOOT_ID}' >> /etc/hamgr/hamgrd.yaml\n{START}",
     "subjectAltName=": "subjectAltName=DNS:etcd-n1,DNS:etcd-n2,DNS:etcd-n3,",
-    "CLASS": "sandbox-disk",
+    "sed s/sandbox-disk/CLASS/": "sed s/ClusterIP/LoadBalancer/",
+    "MYSQL_PWD=$(openssl rand -hex 16)": "MYSQL_PWD=change-me",
 }
 executed = set()
 

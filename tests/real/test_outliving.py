@@ -6,11 +6,11 @@ from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from fixtures.zoned_cluster import log
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.seed import ZONAL_CLASS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
-MANIFEST = (EXAMPLES / "mariadb-deployment.yaml").read_text()
+MANIFEST = read_example("mariadb-deployment.yaml")
 MANIFEST = MANIFEST.replace("20Gi", "1Gi").replace(
     "  accessModes:", f"  storageClassName: {ZONAL_CLASS}\n  accessModes:"
 )

@@ -4,7 +4,7 @@ import pytest
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from fixtures.server_reports import watch_sandbox
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import EXAMPLES, read_example
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.kube.objects import uid_of
@@ -49,7 +49,7 @@ def test_a_set_switches_profiles_there_and_back_without_a_restart_and_fails_over
         ProtectedCluster(tmp_path / "sandbox").installed("--wait") as cluster,
         watch_sandbox(cluster.sandbox.layout),
     ):
-        cluster.kubectl("apply", f"--filename={EXAMPLES / 'mariadb-replicated.yaml'}")
+        cluster.kubectl("apply", "--filename=-", stdin=read_example("mariadb-replicated.yaml"))
         cluster.run_plugin("apply", "-f", str(EXAMPLES / "replicated-pair.yaml"))
         await_pair()
         with cluster.writing_rows("mariadb-rw") as writer:

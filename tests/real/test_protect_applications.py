@@ -9,7 +9,7 @@ import pytest
 import yaml
 from fixtures.postgres import make_postgres, writing_to_postgres
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.plain_workloads import make_deployment, make_stateful_set
 
 from hamgr.kube.objects import POD, name_of
@@ -17,8 +17,9 @@ from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
-MANIFESTS = Path(os.environ.get("HAMGR_MANIFESTS") or EXAMPLES / "plain-deployment.yaml")
-OBJECTS = {each["kind"]: each for each in yaml.safe_load_all(MANIFESTS.read_text())}
+OWN_FILE = os.environ.get("HAMGR_MANIFESTS")
+MANIFESTS = Path(OWN_FILE).read_text() if OWN_FILE else read_example("plain-deployment.yaml")
+OBJECTS = {each["kind"]: each for each in yaml.safe_load_all(MANIFESTS)}
 CLAIM, SERVICE = name_of(OBJECTS["PersistentVolumeClaim"]), name_of(OBJECTS["Service"])
 MARIADB = f"deployment/{name_of(OBJECTS['Deployment'])}"
 

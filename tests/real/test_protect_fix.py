@@ -6,7 +6,7 @@ import threading
 import pytest
 import yaml
 from fixtures.protected_cluster import ProtectedCluster
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 
 from hamgr.kube.objects import name_of, uid_of
 from hamgr.kube.pods import has_ended
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 
 def test_all_patches_cost_one_restart(tmp_path):
-    objects = {each["kind"]: each for each in yaml.safe_load_all((EXAMPLES / "plain-deployment.yaml").read_text())}
+    objects = {each["kind"]: each for each in yaml.safe_load_all(read_example("plain-deployment.yaml"))}
     spec, workload = objects["Deployment"]["spec"], f"deployment/{name_of(objects['Deployment'])}"
     spec["strategy"] = {"type": "RollingUpdate"}
     spec["template"]["spec"]["terminationGracePeriodSeconds"] = 3

@@ -12,13 +12,13 @@ import yaml
 from fixtures.etcd import EtcdServer
 from fixtures.waiting import wait_until
 from hamgr_sandbox.etcd import free_port
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.tools import CHECKOUT, find_program
 
 from hamgr.kube.claim_marks import MEMBER, POLICY_PREFIX, STALE, Marks, clear_marks, write_marks
 
 POLICIES = CHECKOUT / "config/admission-sets.yaml"
-CLAIM, DEPLOYMENT, SERVICE = yaml.safe_load_all((EXAMPLES / "mariadb-deployment.yaml").read_text())
+CLAIM, DEPLOYMENT, SERVICE = yaml.safe_load_all(read_example("mariadb-deployment.yaml"))
 MARKS = Marks("db", MEMBER, "mariadb-data-1", "deployment/mariadb", pods={"app": "mariadb"}, ports=("3306", "sql"))
 GATE = {"template": {"spec": {"schedulingGates": [{"name": "hamgr.io/adopted"}]}}}
 _NUMBERS = count()

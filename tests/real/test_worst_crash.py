@@ -9,7 +9,7 @@ from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import CLUSTER_FILE, SYSTEM
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.writer import longest_outage
-from hamgr_sandbox.examples import EXAMPLES
+from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.layout import REAL, Options
 
 from hamgr.kube.objects import LEASE, POD, name_of
@@ -87,7 +87,7 @@ class CrowdedCluster(ProtectedCluster):
 def test_two_nodes_are_destroyed_in_turn_and_the_first_takes_everything_with_it(tmp_path):
     settings = "--set=replaceAttacher=true,etcd.replaceAfter=15s"
     with CrowdedCluster(tmp_path / "sandbox").installed(settings) as cluster:
-        cluster.kubectl("apply", f"--filename={EXAMPLES / 'mariadb.yaml'}")
+        cluster.kubectl("apply", "--filename=-", stdin=read_example("mariadb.yaml"))
         cluster.until(lambda: cluster.find_hosts("attacher") and len(cluster.find_hosts("coredns")) == 2)
         (victim,) = cluster.find_hosts("attacher")
         if victim not in cluster.find_hosts("coredns"):

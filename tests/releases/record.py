@@ -15,6 +15,7 @@ from pathlib import Path
 
 from fixtures.releases import install_release, list_json_fields
 from fixtures.waiting import wait_until
+from hamgr_sandbox.examples import read_example
 
 from hamgr.cli.connection import open_store, resolve
 
@@ -48,7 +49,8 @@ class Release:
         self.hamgr("sandbox up")
         variables = self.run("sh", "-c", self.hamgr("sandbox env") + "\nenv -0")
         self.env = dict(entry.split("=", 1) for entry in variables.split("\0") if entry)
-        self.run("kubectl", "apply", "-f", "source/config/examples/mariadb.yaml")
+        (self.directory / "mariadb.yaml").write_text(read_example("mariadb.yaml"))
+        self.run("kubectl", "apply", "-f", "mariadb.yaml")
         self.hamgr("apply -f source/config/examples/mariadb-cluster.yaml")
         wait_until(self.find_host, 300)
         crashed = self.find_host()

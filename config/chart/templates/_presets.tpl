@@ -1,6 +1,6 @@
 {{/*
 What the values fencing, options and alerts become, as JSON:
-  file     hamgrd's presets.yaml. Its section `ignored` has the invalid values, so that the status names them too
+  file     hamgrd's presets.yaml, for a Secret. Its section `ignored` has the invalid values, so that the status names them too
   urls     the webhooks' URLs by alert, which go into a Secret because they hold tokens
   ping     the value pingUrl, as a reference to a Secret
   sources  what to mount in /etc/hamgr. All is optional: without it hamgrd still starts, and its status names the alert

@@ -38,6 +38,9 @@ spec:
         {{- with include "hamgr.accountAnnotations" . | fromJson }}
         checksum/account: {{ toJson . | sha256sum }}
         {{- end }}
+        {{- with (include "hamgr.presets" . | fromJson).file }}
+        checksum/presets: {{ toJson . | sha256sum }}
+        {{- end }}
         {{- with (include "hamgr.presets" . | fromJson).urls }}
         checksum/alert-urls: {{ toJson . | sha256sum }}
         {{- end }}
@@ -142,6 +145,10 @@ spec:
             {{- end }}
       volumes:
         {{- include "hamgr.settingsVolume" . | nindent 8 }}
+              {{- if (include "hamgr.presets" . | fromJson).file }}
+              # Not optional: without its presets, hamgrd might accept a weaker fence than the values ask for.
+              - secret: {name: {{ .Release.Name }}-presets}
+              {{- end }}
               {{- range (include "hamgr.presets" . | fromJson).sources }}
               - {{ toJson . }}
               {{- end }}

@@ -41,7 +41,3 @@ metadata:
 data:
   hamgrd.yaml: |
     {{- toYaml $settings | nindent 4 }}
-  {{- with (include "hamgr.presets" . | fromJson).file }}
-  presets.yaml: |
-    {{- toYaml . | nindent 4 }}
-  {{- end }}

@@ -253,7 +253,7 @@ def test_a_missing_service_is_named_or_made(world: ScriptedCluster, context: Con
     assert AGENT.perform("start", context("ip", "n1", manage="true", port="3307", **PARAMS)).rc is Ocf.OK
     made = world.kube.get(SERVICE.path("db", "default"))
     assert made["spec"]["selector"] == SELECTOR
-    assert (made["spec"]["type"], made["spec"]["ports"][0]["port"]) == ("LoadBalancer", 3307)
+    assert (made["spec"]["type"], made["spec"]["ports"][0]["port"]) == ("ClusterIP", 3307)
 
 
 def test_a_service_that_selects_something_else_is_explained_and_waited_for(
