@@ -3,28 +3,37 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import PurePosixPath
 from typing import Any
 
 from hamgr.kube.errors import Forbidden, NotFound
+from hamgr.kube.expansion import resolve_references
 from hamgr.kube.objects import Obj
+
+_LONGEST_VALUE = 128 * 1024  # Linux starts no program with a longer variable
 
 
 @dataclass(frozen=True, slots=True)
 class PasswordSource:
-    """A key of a Secret, or else a literal. from_file: the image drops trailing newlines when it reads the value."""
+    """A key of a Secret, or else a literal. from_file: the image drops trailing newlines when it reads the value.
+
+    literal: as the container gets it. expanded_from: the variable that has it, if its value refers to other variables.
+    """
 
     secret: str = ""
     key: str = ""
     literal: str = field(default="", repr=False)
     from_file: bool = False
+    expanded_from: str = ""
 
 
 def find_password(pod: Mapping[str, Any], variables: Sequence[str], read: Callable[[str, str], str]) -> PasswordSource:
     """Return the source of the first of these variables that a container sets; an empty literal if none does.
 
-    read(secret, key) is called only where the template does not say which keys a Secret has.
+    read(secret, key) is called only where the template does not say which keys a Secret has, or for $(NAME).
     """
     for variable in variables:
         for container in pod["spec"]["containers"]:
@@ -32,8 +41,9 @@ def find_password(pod: Mapping[str, Any], variables: Sequence[str], read: Callab
             entry = env.get(variable, {})
             if reference := (entry.get("valueFrom") or {}).get("secretKeyRef"):
                 return PasswordSource(str(reference["name"]), str(reference["key"]))
-            if entry.get("value"):
-                return PasswordSource(literal=str(entry["value"]))
+            if value := str(entry.get("value") or ""):
+                refers = "$(" in value.replace("$$", "")
+                return PasswordSource(literal=_expand(container, entry, read), expanded_from=variable if refers else "")
             path = env.get(f"{variable}_FILE", {}).get("value")
             for source in _mounted_at(pod, container, PurePosixPath(path)) if path else _imported(container, variable):
                 try:
@@ -42,6 +52,28 @@ def find_password(pod: Mapping[str, Any], variables: Sequence[str], read: Callab
                     continue
                 return source
     return PasswordSource()
+
+
+def _expand(container: Obj, wanted: Obj, read: Callable[[str, str], str]) -> str:
+    """Return an entry's value as the kubelet expands it, from envFrom and from the variables before it."""
+    values: dict[str, str | PasswordSource | None] = {}
+
+    def look_up(name: str) -> str | None:
+        for source in [values[name]] if name in values else _imported(container, name):
+            if not isinstance(source, PasswordSource):
+                return source
+            with suppress(KeyError, NotFound, Forbidden):
+                return read(source.secret, source.key)
+        return None
+
+    for entry in takewhile(lambda each: each is not wanted, container["env"]):
+        if reference := (entry.get("valueFrom") or {}).get("secretKeyRef"):
+            values[entry["name"]] = PasswordSource(str(reference["name"]), str(reference["key"]))
+        elif entry.get("valueFrom"):
+            values[entry["name"]] = None
+        elif "$(" in str(wanted["value"]):
+            values[entry["name"]] = resolve_references(str(entry.get("value") or ""), look_up)[:_LONGEST_VALUE]
+    return resolve_references(str(wanted["value"]), look_up)
 
 
 def _imported(container: Obj, variable: str) -> Iterator[PasswordSource]:

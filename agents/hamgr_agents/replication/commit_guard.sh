@@ -8,10 +8,11 @@ set -u
 trap '' TERM INT # the server may outlive the sidecar's SIGTERM
 STALLED_POLLS=4
 answers=$HAMGR_RUN/guard-answers
+account=$(printf %s "$HAMGR_SET" | od -An -v -tx1 | tr -d ' \n' | tr a-f A-F) # in hex, so that no name needs quoting
 
 reaches_replica() { # whether TCP delivers on a replica's connection; heartbeats are sent there four times a second
     echo "SELECT GROUP_CONCAT(LPAD(HEX(SUBSTRING_INDEX(host, ':', -1) + 0), 4, '0')) FROM information_schema.processlist
-        WHERE command IN ('Binlog Dump', 'Busy') AND user = '$HAMGR_SET'//"
+        WHERE command IN ('Binlog Dump', 'Busy') AND HEX(user) = '$account'//"
     read -r ports || exit
     # Fields: 2 and 3 are the ends, 4 the state, 7 the retransmissions, 9 the unanswered window probes. If the other end
     # is in this pod too, it is a service mesh's proxy, and its answers prove nothing.

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from hamgr.kube.expansion import escape_references
 from hamgr.kube.objects import Obj
 from hamgr.kube.server_container import find_server_container, list_server_options, locate_data
 from hamgr_agents.durability import volume_at
@@ -53,11 +54,14 @@ class Account:
     key: str = ""
     literal: str = field(default="", repr=False)
     from_file: bool = False
+    expanded_from: str = ""
 
     def variable(self, name: str) -> Obj:
         """An environment variable with the password."""
+        if self.expanded_from:
+            return {"name": name, "value": f"$({self.expanded_from})"}
         if not self.secret:
-            return {"name": name, "value": self.literal}
+            return {"name": name, "value": escape_references(self.literal)}
         return {"name": name, "valueFrom": {"secretKeyRef": {"name": self.secret, "key": self.key}}}
 
 
@@ -106,7 +110,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     variables = [
         {"name": "HAMGR_DATA", "value": data},
         {"name": "HAMGR_LOG", "value": server.log},
-        {"name": "HAMGR_SET", "value": server.replica.user},
+        {"name": "HAMGR_SET", "value": escape_references(server.replica.user)},
         {"name": "HAMGR_HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
         {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
         {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
@@ -146,6 +150,9 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS},
         ],
     }
+    if server.admin.expanded_from:  # the kubelet composes it, because a part may come from a Secret
+        donor["env"][:0] = main.get("env") or []
+        donor |= {key: main[key] for key in ("envFrom",) if key in main}
     if server.admin.literal:
         donor["env"].append(server.admin.variable("HAMGR_ADMIN_PASSWORD"))
     if server.admin.from_file:

@@ -127,7 +127,9 @@ class InstanceStart(SetAccess):
             raise TemplateNotThere(str(error)) from error
         admin = self.password_source(ctx, template)
         server = Server(
-            admin=Account(ctx.text("user"), admin.secret, admin.key, admin.literal, admin.from_file),
+            admin=Account(
+                ctx.text("user"), admin.secret, admin.key, admin.literal, admin.from_file, admin.expanded_from
+            ),
             replica=Account(replica_user_of(ctx), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
             port=port_of(ctx),
             copy_port=copy_port_of(ctx),

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import posixpath
-import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import TypeAlias
 
+from hamgr.kube.expansion import resolve_references
 from hamgr.kube.objects import Obj, listed_in
 
 ReadConfigMap: TypeAlias = Callable[[str], Mapping[str, str]]
@@ -18,8 +18,7 @@ _TOKEN_MOUNTS = "/var/run/secrets/"
 
 def expand_references(text: str, variables: Mapping[str, str]) -> str:
     """Replace $(NAME) as the kubelet does."""
-    expanded = re.sub(r"\$\$|\$\(([\w.-]+)\)", lambda ref: variables.get(ref[1], ref[0]) if ref[1] else "$", text)
-    return expanded[:LONGEST_VALUE]
+    return resolve_references(text, variables.get)[:LONGEST_VALUE]
 
 
 def read_variables(container: Obj, read: ReadConfigMap) -> dict[str, str]:

@@ -21,6 +21,19 @@ def from_file(path, **mount):
     [
         ({}, PasswordSource()),
         ({"env": [{"name": "ROOT_PW", "value": "x"}]}, PasswordSource(literal="x")),
+        ({"env": [{"name": "ROOT_PW", "value": "a$$b$c$$(D)"}]}, PasswordSource(literal="a$b$c$(D)")),
+        (
+            {
+                "envFrom": [{"secretRef": {"name": "db"}}],
+                "env": [
+                    {"name": "A", "valueFrom": {"secretKeyRef": {"name": "db", "key": "PW"}}},
+                    {"name": "B", "value": "b$(A)"},
+                    {"name": "ROOT_PW", "value": "$(B)-$(PW)-$(LATER)"},
+                    {"name": "LATER", "value": "c"},
+                ],
+            },
+            PasswordSource(literal="bx-x-$(LATER)", expanded_from="ROOT_PW"),
+        ),
         (
             {"envFrom": [{"secretRef": {"name": "db"}}, {"secretRef": {"name": "other"}}]},
             PasswordSource("db", "ROOT_PW"),

@@ -24,9 +24,9 @@ pytestmark = needs_mariadb
 SCRIPTS = Path(steps.__file__).parent
 
 
-def environment(database):
+def environment(database, account="hamgr_replica"):
     login = {"HOST": "127.0.0.1", "PORT": database.port, "USER": "root", "ADMIN_PASSWORD": "secret"}
-    variables = login | {"RUN": database.home, "PASSWORDS": database.home, "SET": "hamgr_replica"}
+    variables = login | {"RUN": database.home, "PASSWORDS": database.home, "SET": account}
     return os.environ | {f"HAMGR_{name}": str(value) for name, value in variables.items()}
 
 
@@ -35,11 +35,12 @@ def guard_session(database):
 
 
 @pytest.fixture
-def pair(databases):
-    """A pair whose primary has its guard."""
+def pair(databases, request):
+    """A pair whose primary has its guard. The parameter is the replication account that the guard is given."""
     made = started(databases, 2)
     primary = made.databases[0]
-    with subprocess.Popen(["sh", SCRIPTS / "commit_guard.sh"], env=environment(primary), process_group=0) as guard:
+    env = environment(primary, getattr(request, "param", "hamgr_replica"))
+    with subprocess.Popen(["sh", SCRIPTS / "commit_guard.sh"], env=env, process_group=0) as guard:
         try:
             wait_until(lambda: guard_session(primary))
             yield made
@@ -99,6 +100,14 @@ def test_a_slow_replica_costs_no_connection_until_a_commit_is_cancelled(pair):
         wait_until(lambda: is_pinned(primary))
     replica.signal(signal.SIGCONT)
     wait_until(lambda: primary.ids() == {1, 2})
+
+
+@pytest.mark.parametrize("pair", ["o'brien"], indirect=True)
+def test_a_quote_in_the_accounts_name_does_not_stop_the_guard(pair):
+    primary, replica = pair.databases
+    replica.kill()
+    with waiting_commit(primary):
+        wait_until(lambda: is_pinned(primary))
 
 
 def test_continuing_alone_releases_a_pinned_wait_and_the_guard_reconnects(pair):

@@ -44,6 +44,18 @@ def test_the_servers_container_gets_arguments_and_nothing_that_undoes_transactio
     assert environment(prepare)["HAMGR_DATA"] == "/var/lib/mysql"
 
 
+@pytest.mark.parametrize(
+    ("expanded_from", "written"), [("", "a$$b$$(C)"), ("MARIADB_ROOT_PASSWORD", "$(MARIADB_ROOT_PASSWORD)")]
+)
+def test_the_sidecar_gets_the_same_literal_password_as_the_server(expanded_from: str, written: str) -> None:
+    variables = [{"name": "MARIADB_ROOT_PASSWORD", "value": "$(FROM_A_SECRET)"}]
+    spec = TEMPLATE["spec"] | {"containers": [TEMPLATE["spec"]["containers"][0] | {"env": variables}]}
+    server = replace(SERVER, admin=Account("root", literal="a$b$(C)", expanded_from=expanded_from))
+    found = environment(with_instance({"spec": spec}, Instance(1), server)["spec"]["containers"][1])
+    assert found["HAMGR_ADMIN_PASSWORD"] == written
+    assert ("MARIADB_ROOT_PASSWORD" in found) == bool(expanded_from)
+
+
 def test_passwords_are_named_and_never_written_down() -> None:
     made = with_instance(TEMPLATE, Instance(1, donors=["10.0.0.1:4444", "10.0.0.2:4444"]), SERVER)
     donor = made["spec"]["containers"][1]
