@@ -17,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 
 from hamgr.api import codes
+from hamgr.cib.text import escape_controls
 from hamgr.nesting import load_json
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
@@ -277,6 +278,7 @@ class Finding:
     cause: str = ""  # a node whose failure explains it
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "text", escape_controls(self.text))  # it may quote whatever a workload's owner wrote
         if codes.look_up(self.code).severity == CRITICAL:
             object.__setattr__(self, "severity", CRITICAL)
 

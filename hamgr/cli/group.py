@@ -18,6 +18,7 @@ from hamgr.api.exits import Exit
 from hamgr.cli.connection import ENV_CONFIG, Target, resolve
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import translate_words
+from hamgr.cli.terminal import escape_foreign_controls, guard_terminal
 from hamgr.cli.verbs import ELSEWHERE, SANDBOX_SUMMARY, SIMULATE_SUMMARY, TASKS, VERBS
 
 _COLLECT_AFTER = 50_000  # new objects: many commands import as many as that only when they run
@@ -143,7 +144,8 @@ def run(arguments: Sequence[str], about: Target | None = None) -> int:
     if sys.platform == "win32":
         return complain(NEEDS_WSL, Exit.UNAVAILABLE)
     try:
-        result = hamgr.main(list(arguments), prog_name="hamgr", standalone_mode=False, obj=about)
+        with guard_terminal():
+            result = hamgr.main(list(arguments), prog_name="hamgr", standalone_mode=False, obj=about)
         sys.stdout.flush()
     except click.exceptions.Abort:
         return complain("interrupted", Exit.INTERRUPTED)
@@ -195,5 +197,5 @@ def _usage(error: click.ClickException) -> str:
 
 def complain(message: str, code: int, before: str = "") -> int:
     """One sentence on stderr; returns the exit code."""
-    click.echo(f"{before}hamgr: {message}", err=True)
+    click.echo(escape_foreign_controls(f"{before}hamgr: {message}"), err=True)
     return code

@@ -8,7 +8,6 @@ from hamgr.api.causes import find_roots, merge_alike
 from hamgr.api.requests import Candidate, Diagnosis
 from hamgr.api.status import CRITICAL
 from hamgr.api.verdict import Verdict, judge
-from hamgr.cib.text import escape_controls
 
 
 def render_diagnosis(diagnosis: Diagnosis) -> str:
@@ -44,5 +43,5 @@ def render_candidates(question: str, candidates: Sequence[Candidate]) -> Iterato
         yield f"  {candidate.workload}: {verdict}"
         for finding in dict.fromkeys((*verdict.reasons, *candidate.findings)):
             text = finding.text.removeprefix(f"{candidate.workload} cannot fail over: ")
-            yield f"        {escape_controls(text)} [{finding.code}]"
+            yield f"        {text} [{finding.code}]"
     yield from [""] if candidates else []

@@ -1,0 +1,45 @@
+"""Keeps text from workloads, nodes and agents from controlling the terminal, whichever command prints it."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, TextIO
+
+from hamgr.cib.text import escape_controls
+
+# Line ends, the colours of render/colours.py, and click.clear().
+_OWN_CONTROLS = re.compile(r"(\n|\x1b\[(?:0|1|31|33)m|\A\x1b\[2J\x1b\[1;1H\Z)")
+
+
+def escape_foreign_controls(text: str) -> str:
+    """Escape all control characters except tabs and those that hamgr prints itself."""
+    parts = _OWN_CONTROLS.split(text)
+    parts[::2] = map(escape_controls, parts[::2])
+    return "".join(parts)
+
+
+class _Terminal:
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def write(self, text: str) -> int:
+        self._stream.write(escape_foreign_controls(text))
+        return len(text)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+
+@contextmanager
+def guard_terminal() -> Iterator[None]:
+    """Escape what is written to stdout and stderr if they are terminals. A pipe may carry a user's file: it stays."""
+    before = sys.stdout, sys.stderr
+    guarded: list[Any] = [_Terminal(each) if each and each.isatty() else each for each in before]
+    sys.stdout, sys.stderr = guarded
+    try:
+        yield
+    finally:
+        sys.stdout, sys.stderr = before

@@ -1,0 +1,34 @@
+"""No text controls the terminal."""
+
+import io
+import sys
+
+import click
+
+from hamgr.api.status import Finding
+from hamgr.cli.group import complain
+from hamgr.cli.render.colours import coloured
+from hamgr.cli.terminal import guard_terminal
+
+
+class Terminal(io.TextIOWrapper):
+    def isatty(self):
+        return True
+
+
+def test_a_finding_is_one_line_without_escape_codes():
+    assert Finding("preset-invalid", "a\x1b]0;title\a\nb").text == r"a\x1b]0;title\x07\nb"
+
+
+def test_an_error_keeps_its_lines_and_loses_its_escape_codes(capsys):
+    complain("a\x1b]0;title\a\nb", 1)
+    assert capsys.readouterr().err == "hamgr: a\\x1b]0;title\\x07\nb\n"
+
+
+def test_only_hamgrs_own_codes_reach_a_terminal(monkeypatch):
+    terminal = Terminal(io.BytesIO(), encoding="utf-8")
+    monkeypatch.setattr(sys, "stdout", terminal)
+    with guard_terminal():
+        click.clear()
+        click.echo(coloured("FAILED é\x1b[2J\r"))
+    assert terminal.buffer.getvalue().decode() == "\x1b[2J\x1b[1;1H\x1b[31mFAILED\x1b[0m é\\x1b[2J\\r\n"
