@@ -11,39 +11,22 @@ import json
 import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import Any
 from urllib.parse import quote
 
-MASK = "***"
+from hamgr.secret_forms import MASK as MASK
+from hamgr.secret_forms import NAMES, NO_SECRETS, VARIABLE, drop_commands, find_secrets, is_fencing_token
+
 _SHORTEST = 4
 """A shorter value is masked at its own place alone: everywhere else it is a part of other words."""
 _LONG = 8
 """A shorter value is masked where it is a word of its own, a longer one inside of others as well: `-pPASSWORD`."""
 
-# Not `secret` and `secret_key`: agents are told by those which Secret to read.
-_NAMES = (
-    r"(?:pass(?:word|wd|phrase)?|pwd|token|credentials?|community|authorization"
-    r"|client[-_]?secret|(?:api|access|private|encryption|signing|auth)[-_]?key)"
-)
-_NAME = re.compile(rf".*{_NAMES}s?\Z", re.IGNORECASE)
-_PAIR = re.compile(
-    rf"""(?P<name>(?<![A-Za-z0-9])[A-Za-z0-9_.-]{{0,60}}?{_NAMES}s?)
-         (?P<sign>\\?["']?\s*[:=]\s*)
-         (?P<value>\\?"(?:[^"\\]|\\.)*?\\?"|'[^']*'|(?:Bearer|Basic)\s+\S+|[^\s,;{{}}()\[\]"']+)""",
-    re.IGNORECASE | re.VERBOSE,
-)
-_FORMS = (
-    (re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.DOTALL), MASK),
-    (re.compile(r"\b(Bearer|Basic)\s+[A-Za-z0-9._~+/=-]{8,}", re.IGNORECASE), rf"\1 {MASK}"),
-    (re.compile(r"\beyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(?:\.[A-Za-z0-9_-]*)?"), MASK),  # a JSON web token
-    (re.compile(r"(\b[a-z][a-z0-9+.-]{0,20}://[^\s:/@]{0,99}):[^\s/@]+@", re.IGNORECASE), rf"\1:{MASK}@"),
-    (re.compile(r"(IDENTIFIED\s+(?:BY|AS|USING)\s+(?:PASSWORD\s+)?)'[^']*'", re.IGNORECASE), rf"\1'{MASK}'"),
-    (re.compile(r"(--[a-z-]{0,40}(?:password|passwd|token|secret)\s+)[^\s\"']+", re.IGNORECASE), rf"\1{MASK}"),
-)
+_NAME = re.compile(rf".*{NAMES}s?\Z", re.IGNORECASE)
 _URL = re.compile(r"""\b([a-z][a-z0-9+.-]{0,20})://([^\s"'<>]+)""", re.IGNORECASE)
 _HOST = re.compile(r"(?:[^/?#]*@)?((?:[\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d+)?)(?:[/?#]|\Z)")
-_FENCING_TOKEN = re.compile(r"\d{1,18}\Z")  # hamgr's own, the revision of the leader key, is no secret
-_NO_SECRETS = frozenset({"", "true", "false", "null", "none", "yes", "no", MASK})
+_REFERENCE = re.compile(r"\\?\$(?:[({].*|[A-Z_]+)?\Z")  # to a variable, in place of a value
 
 
 def hide_url_tokens(text: str) -> str:
@@ -62,10 +45,17 @@ def is_secret_name(name: str) -> bool:
 
 
 def secrets_in(document: Any, is_secret: Callable[[str], bool] = is_secret_name) -> Iterator[str]:
-    """The values that go by a secret's name in a document of plain values, those of containers' variables included."""
+    """Yield the secrets in a document of plain values: those with a secret's name, and those in containers' variables,
+    commands and arguments."""
     if isinstance(document, Mapping):
-        if "value" in document and is_secret(str(document.get("name", ""))):
-            yield from _texts(document["value"])
+        if "value" in document:
+            variable = str(document.get("name", ""))
+            if is_secret(variable) or VARIABLE.search(variable):
+                yield from _texts(document["value"])
+            yield from _extract_secrets(str(document["value"]))
+        if words := [word for key in ("command", "args") for word in _list_words(document.get(key))]:
+            for text in (*words, " ".join(f'"{word}"' if " " in word else word for word in words)):
+                yield from _extract_secrets(text)
         for name, value in document.items():
             if is_secret(str(name)) and not isinstance(value, Mapping):
                 yield from _texts(value)
@@ -76,9 +66,19 @@ def secrets_in(document: Any, is_secret: Callable[[str], bool] = is_secret_name)
             yield from secrets_in(value, is_secret)
 
 
+def _list_words(command: Any) -> list[str]:
+    return [str(word) for word in command] if isinstance(command, list | tuple) else []
+
+
+@lru_cache(maxsize=1024)  # the same scripts are in many pods
+def _extract_secrets(text: str) -> tuple[str, ...]:
+    values = (text[start:end] for start, end in find_secrets(text))
+    return tuple(value for value in values if not _REFERENCE.match(value))
+
+
 def _texts(value: Any) -> Iterator[str]:
     for one in value if isinstance(value, list | tuple) else (value,):
-        if not isinstance(one, Mapping) and str(one).lower() not in _NO_SECRETS:
+        if not isinstance(one, Mapping) and str(one).lower() not in NO_SECRETS:
             yield str(one)
 
 
@@ -91,12 +91,12 @@ class Mask:
         patterns = [_pattern(way) for way in sorted(ways, key=len, reverse=True)]
         self._known = re.compile("|".join(patterns)) if patterns else None
 
-    def __call__(self, text: str) -> str:
-        """The text without secrets."""
-        text = self.without_known(text)
-        for form, instead in _FORMS:
-            text = form.sub(instead, text)
-        return _PAIR.sub(_masked_pair, text)
+    def __call__(self, text: str, *others: Mask) -> str:
+        """Return the text without secrets and quoted commands. The known values of `others` are masked too."""
+        text = drop_commands(text)
+        # All rules see the same text: a masked value might be the option or name that reveals the next secret.
+        known = [each.span() for mask in (self, *others) if mask._known for each in mask._known.finditer(text)]
+        return _mask_spans(text, [*known, *find_secrets(text)])
 
     def document(self, value: Any, name: str = "") -> Any:
         """A document of plain values without secrets. name: what it goes by."""
@@ -127,16 +127,16 @@ def _pattern(way: str) -> str:
 
 def _is_no_secret(name: str, value: str) -> bool:
     """Of what a secret's name stands before: whether it says nothing, or is a fencing token."""
-    return value.lower() in _NO_SECRETS or (name.lower().endswith("token") and _FENCING_TOKEN.match(value) is not None)
+    return value.lower() in NO_SECRETS or is_fencing_token(name, value)
 
 
-def _masked_pair(found: re.Match[str]) -> str:
-    name, value = found["name"], found["value"]
-    if _is_no_secret(name, value.strip("\\\"'")):
-        return found[0]
-    lead = value[: len(value) - len(value.lstrip("\\\"'"))]
-    tail = value[len(value.rstrip("\\\"'")) :]
-    return f"{name}{found['sign']}{lead}{MASK}{tail}"
+def _mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    parts, done = [], 0
+    for start, end in sorted(spans):
+        if start >= done:
+            parts += [text[done:start], MASK]
+        done = max(done, end)
+    return "".join([*parts, text[done:]])
 
 
 # --- what this process has read ----------------------------------------------------------------------------------
@@ -151,7 +151,7 @@ class ReadSecrets:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._values: dict[str, frozenset[str]] = {}
-        self._mask = Mask()
+        self.mask = Mask()
 
     def remember(self, name: str, data: Mapping[str, Any]) -> None:
         """Take a Secret's `data`, base64 as the API server has it. Who logs in, and where, is no secret."""
@@ -162,7 +162,7 @@ class ReadSecrets:
             if not found <= before:
                 for oldest in list(self._values)[:-_SECRETS_KEPT]:
                     del self._values[oldest]
-                self._mask = Mask(value for values in self._values.values() for value in values)
+                self.mask = Mask(value for values in self._values.values() for value in values)
 
     def values(self) -> frozenset[str]:
         """All of them."""
@@ -171,7 +171,7 @@ class ReadSecrets:
 
     def masked(self, text: str) -> str:
         """The text without their values."""
-        return self._mask.without_known(text)
+        return self.mask.without_known(text)
 
 
 def _decoded(value: Any) -> str:

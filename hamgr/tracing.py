@@ -101,7 +101,7 @@ class Tracing:
         if not self._listeners or not (hearing := self._hearing()):
             return
         action: _Action = self._here.action
-        step = Step(time.time(), action.instance, action.node, action.task, _MASK(READ.masked(text))[:LONGEST])
+        step = Step(time.time(), action.instance, action.node, action.task, _MASK(text, READ.mask)[:LONGEST])
         for listener in hearing:
             listener.hear(step)
 

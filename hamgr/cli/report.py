@@ -12,8 +12,8 @@ import socket
 import subprocess
 import tarfile
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from functools import cache
@@ -44,9 +44,10 @@ from hamgr.cluster.state import TEMPLATES
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.history import FENCES, records_of
 from hamgr.fencer.status_view import as_status
-from hamgr.kube.errors import KubeError, NotFound
+from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import SECRET
+from hamgr.kube.objects import DEPLOYMENT, SECRET, STATEFUL_SET
+from hamgr.kube.quoted import find_passwords
 from hamgr.masking import READ, Mask, is_secret_name, secrets_in
 from hamgr.nesting import load_yaml
 from hamgr.planner import codec
@@ -67,6 +68,7 @@ _JOURNAL_S = 30.0
 _LOGS_S = 5.0
 _SNAPSHOTS_S = 15.0
 _SECRET_S = 2.0
+_WORKLOAD_KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
 _ELSEWHERE = (TEMPLATES, CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
 """Keys of etcd that have files of their own in a report, are nobody's business, or are secret."""
 _BARE_MASK = re.compile(r"([:,\[-]\s+)\*\*\*(\s*(?:[,}\]#\n]|\Z))")
@@ -129,7 +131,7 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
     kept = history(store)
     documents = _documents(kept)
     trouble = _read_secrets(connect, sorted({name for document in documents for name in secrets_named(document)}))
-    made = Report(mask_for(kept))
+    made = Report(mask_for(kept, _read_workload_passwords(store, connect)))
     if trouble:
         made.missing.append(f"Kubernetes' Secrets, read to mask their values: {trouble}")
     parts: Sequence[tuple[str, Callable[[Store, float, Report], None]]] = (
@@ -154,9 +156,23 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
 # --- secrets -----------------------------------------------------------------------------------------------------
 
 
-def mask_for(kept: Sequence[Revision]) -> Mask:
-    """Takes out of texts what these cluster files have of secrets, and what this process has read of them."""
-    return Mask({value for document in _documents(kept) for value in secrets_of(document)} | READ.values())
+def mask_for(kept: Sequence[Revision], known: Iterable[str] = ()) -> Mask:
+    """Return a mask for the secrets of these cluster files, the Secrets that this process has read, and `known`."""
+    return Mask([*(value for document in _documents(kept) for value in secrets_of(document)), *READ.values(), *known])
+
+
+def _read_workload_passwords(store: Store, connect: Callable[[], Kube]) -> set[str]:
+    """Return the literal passwords of the protected workloads that can be read. Older releases stored them unmasked."""
+    found: set[str] = set()
+    with suppress(StoreError, CommandError, KubeError):
+        if workloads := published(store).protected:
+            with closing(connect()) as kube:
+                for namespace, kind, name in (each.id.split("/") for each in workloads):
+                    if kind in _WORKLOAD_KINDS:
+                        with suppress(NotFound, Forbidden):
+                            path = _WORKLOAD_KINDS[kind].path(name, namespace)
+                            found |= find_passwords(kube.get(path, timeout_s=_SECRET_S))
+    return found
 
 
 def _documents(kept: Sequence[Revision]) -> list[Mapping[str, Any]]:

@@ -112,6 +112,6 @@ def _explain_pull(pod: Obj) -> str:
 
 
 def _find_last_warning(obj: Obj, events: Sequence[Obj], reason: str = "") -> str:
-    own = (PodEvent.read(each) for each in events if (each.get("involvedObject") or {}).get("uid") == uid_of(obj))
+    own = (PodEvent.read(each, obj) for each in events if (each.get("involvedObject") or {}).get("uid") == uid_of(obj))
     last = max((each for each in own if reason in ("", each.reason)), key=lambda each: each.last_at, default=None)
     return last.message if last else ""

@@ -11,6 +11,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
+from hamgr.masking import Mask
 from hamgr.nesting import load_json
 
 
@@ -93,6 +94,7 @@ def from_status(code: int, body: bytes, headers: Mapping[str, str], asked: str, 
     status = _status_object(body)
     reason = str(status.get("reason") or f"HTTP{code}")
     said = str(status.get("message") or body[:200].decode(errors="replace").strip() or "no explanation")
+    said = Mask()(said)  # a refusal may quote the pod's variables and arguments
     retry_after = _retry_after(headers, status)
     kind = _BY_REASON.get(reason) or _BY_CODE.get(code) or (Unavailable if code == 429 or code >= 500 else KubeError)
     if kind is Invalid and _is_another_object(status):

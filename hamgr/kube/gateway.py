@@ -32,6 +32,7 @@ from hamgr.kube.errors import (
 )
 from hamgr.kube.gate import Gate
 from hamgr.kube.objects import SECRET, Obj
+from hamgr.kube.quoted import mask_status
 from hamgr.masking import READ
 from hamgr.nesting import load_json
 from hamgr.tracing import TRACING
@@ -59,9 +60,13 @@ class Listing:
 
 def _parse_answer(data: bytes, asked: str) -> Any:
     try:
-        return load_json(data)
+        answer = load_json(data)
     except ValueError as error:
         raise Unavailable(0, "Malformed", f"cannot read the API server's answer to {asked}: {error}") from None
+    if isinstance(answer, dict):  # an object, a watch event or a list
+        for obj in (answer, answer.get("object"), *(answer.get("items") or ())):
+            mask_status(obj)
+    return answer
 
 
 class WatchStream:

@@ -33,6 +33,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
+from hamgr.kube.pod_events import read_message
 from hamgr.kube.pods import find, has_run, is_removed_by_force, node_of
 from hamgr.kube.volumes import Attachment, attached_pv, claims_of, written_sources
 
@@ -127,7 +128,7 @@ def why_refused(kube: Kube, pod: Obj) -> str:
     Raises KubeError.
     """
     events = _events(kube, namespace_of(pod), f"involvedObject.uid={uid_of(pod)},reason=FailedMount")
-    return next((said for event in events if "WaitForAttach failed" in (said := str(event.get("message")))), "")
+    return next((said for event in events if "WaitForAttach failed" in (said := read_message(event, pod))), "")
 
 
 def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, namespace: str) -> bool:

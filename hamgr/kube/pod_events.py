@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from hamgr.kube.objects import Obj
+from hamgr.kube.quoted import mask_quote
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,11 +20,12 @@ class PodEvent:
     container: str = ""
 
     @classmethod
-    def read(cls, event: Obj) -> PodEvent:
+    def read(cls, event: Obj, subject: Obj) -> PodEvent:
+        """subject: the pod or workload that the Event is about."""
         first = event.get("firstTimestamp") or event.get("eventTime")
         last = event.get("lastTimestamp") or (event.get("series") or {}).get("lastObservedTime") or first
         field_path = str((event.get("involvedObject") or {}).get("fieldPath", ""))  # spec.containers{NAME}
-        message = " ".join(str(event.get("message", "")).split())
+        message = " ".join(read_message(event, subject).split())
         container = field_path.partition("{")[2].removesuffix("}")
         return cls(str(event.get("reason", "")), message, parse_time(first), parse_time(last), container)
 
@@ -41,6 +43,13 @@ class PodEvent:
     def is_failure_of(self, probe: str) -> bool:
         """probe: "Liveness", "Readiness" or "Startup"."""
         return self.reason == "Unhealthy" and f"{probe} probe failed" in self.message
+
+
+def read_message(event: Obj, subject: Obj) -> str:
+    """Return an Event's message without secrets. Use this for every message that hamgr may quote."""
+    # Events about volumes quote no container, and hamgr looks for the volumes' names in them.
+    is_about_volume = str(event.get("reason")).endswith(("Mount", "Volume"))
+    return mask_quote(str(event.get("message", "")), {} if is_about_volume else subject).strip()
 
 
 def parse_time(stamp: object) -> float:

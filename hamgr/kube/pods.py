@@ -34,7 +34,6 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.masking import READ, Mask
 
 SCHEDULER = "hamgr"
 """Whom our pods name as their scheduler: nobody serves it, so a pod stays inert until hamgr itself binds it."""
@@ -264,7 +263,7 @@ def _last_ending(container: Mapping[str, Any]) -> str:
 
 
 def _ending(terminated: Mapping[str, Any]) -> str:
-    lines = filter(None, map(str.strip, Mask()(READ.masked(str(terminated.get("message") or ""))).splitlines()))
+    lines = filter(None, map(str.strip, str(terminated.get("message") or "").splitlines()))
     said = " | ".join(line[:_LOG_WIDTH] for line in list(lines)[-_LOG_LINES:])
     said = "".join(character if character.isprintable() else " " for character in said)
     return f"ended with exit code {terminated.get('exitCode')}" + (f" ({said})" if said else "")

@@ -11,7 +11,7 @@ from hamgr.controller.protection.steps import KubeReport
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import EVENT, Obj, namespace_of, revision_of, uid_of
-from hamgr.kube.pod_events import PodEvent
+from hamgr.kube.pod_events import PodEvent, read_message
 
 _IDLE_S = 60.0
 _BUSY_S = 0.25  # between two requests, however many pods wait
@@ -26,7 +26,7 @@ class KubeReports(Chore):
         super().__init__()
         self._kube = kube
         self._on_news = on_news
-        self._subjects: dict[str, tuple[str, float]] = {}  # by UID: the namespace, and since when it is followed
+        self._subjects: dict[str, tuple[Obj, float]] = {}  # by UID, with since when each is followed
         self._due_at: dict[str, float] = {}
         self._reports: dict[str, KubeReport] = {}
         self._events: dict[str, tuple[PodEvent, ...]] = {}
@@ -35,7 +35,7 @@ class KubeReports(Chore):
         """Replace the objects whose Events are read."""
         before = self._subjects
         now = time.monotonic()
-        self._subjects = {uid_of(each): before.get(uid_of(each), (namespace_of(each), now)) for each in subjects}
+        self._subjects = {uid_of(each): before.get(uid_of(each), (each, now)) for each in subjects}
         if self._subjects and not before:
             self.wake()
 
@@ -55,24 +55,25 @@ class KubeReports(Chore):
         uid = min(self._due_at, key=self._due_at.__getitem__, default="")
         if not uid or self._due_at[uid] > now:
             return
-        namespace, since = subjects[uid]
+        subject, since = subjects[uid]
+        namespace = namespace_of(subject)
         self._due_at[uid] = now + min(max(_FIRST_S, (now - since) * _SHARE), _LONGEST_S)
         try:
             events = self._kube.list(EVENT.collection(namespace), field_selector=f"involvedObject.uid={uid}").items
         except Forbidden:  # the RBAC of an older release
             self.pause_s = _IDLE_S
             return
-        self._events[uid] = tuple(map(PodEvent.read, filter(_is_foreign, events)))
-        if (report := select_latest(events)) != self._reports.get(uid):
+        self._events[uid] = tuple(PodEvent.read(each, subject) for each in events if _is_foreign(each))
+        if (report := select_latest(events, subject)) != self._reports.get(uid):
             self._reports[uid] = report
             self._on_news()
 
 
-def select_latest(events: Iterable[Obj]) -> KubeReport:
+def select_latest(events: Iterable[Obj], subject: Obj) -> KubeReport:
     """Timestamps have whole seconds, so the order is that of the resourceVersions. hamgr's own Events are left out."""
     current = (each for each in events if _is_foreign(each) and each.get("reason") not in _OUTDATED)
     last = max(current, key=lambda each: (len(revision_of(each)), revision_of(each)), default={})
-    return KubeReport(str(last.get("reason", "")), str(last.get("message", "")).strip(), last.get("type") == "Warning")
+    return KubeReport(str(last.get("reason", "")), read_message(last, subject), last.get("type") == "Warning")
 
 
 def _is_foreign(event: Obj) -> bool:

@@ -77,8 +77,8 @@ class ProbeWatch(Chore):
         self._found[namespace] = found = []
         for each in listed:
             subject = each["involvedObject"]
-            event = PodEvent.read(each)
             pod = self._catalog.cache.get(POD, subject.get("name", ""), namespace)
+            event = PodEvent.read(each, pod or {})
             is_recent = event.reason == "Unhealthy" and self._parts.now() - event.last_at < _RECENT_S
             is_known = pod is not None and uid_of(pod) == subject.get("uid")
             if pod and is_known and (is_recent or event.is_liveness_kill) and is_about_ready_run(event, pod):
