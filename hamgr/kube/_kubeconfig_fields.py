@@ -1,6 +1,6 @@
 """Rewrites the fields of a kubeconfig that the official Python client reads otherwise than kubectl, or not at all.
 
-What cannot be made to work as in kubectl raises ValueError or TypeError, with the field's name.
+What cannot be made to work as in kubectl raises ValueError, with the field's name.
 """
 
 from __future__ import annotations
@@ -8,11 +8,11 @@ from __future__ import annotations
 import base64
 import os
 import time
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from hamgr.files import read_text_file
 from hamgr.nesting import load_json
 
 IMPERSONATION = ("as", "as-uid", "as-groups", "as-user-extra")
@@ -22,13 +22,7 @@ _OIDC_MARGIN_S = 10  # kubectl renews a token this long before it expires
 
 def translate_cluster(fields: dict[str, Any], folder: Path) -> dict[str, Any]:
     """folder: that of the file with this entry."""
-    cluster = _resolve_paths(fields, folder, "certificate-authority")
-    proxy = cluster.get("proxy-url", "")
-    if proxy.startswith("socks5://"):
-        if find_spec("socks") is None:
-            raise ValueError("a `proxy-url` with socks5 needs the package PySocks: run `pipx inject hamgr pysocks`")
-        cluster["proxy-url"] = proxy.replace("socks5", "socks5h", 1)  # the proxy resolves the server's name
-    return cluster
+    return _resolve_paths(fields, folder, "certificate-authority")
 
 
 def translate_user(fields: dict[str, Any], folder: Path) -> dict[str, Any]:
@@ -36,7 +30,7 @@ def translate_user(fields: dict[str, Any], folder: Path) -> dict[str, Any]:
     user = _resolve_paths(fields, folder, "client-certificate", "client-key", "tokenFile")
     token_file = user.pop("tokenFile", "")
     if token_file and ("token" not in user or os.path.exists(token_file)):
-        user["token"] = Path(token_file).read_text().strip()
+        user["token"] = read_text_file(token_file).strip()
     if provider := user.get("auth-provider"):
         if provider.get("name") == "oidc":
             del user["auth-provider"]
@@ -45,7 +39,7 @@ def translate_user(fields: dict[str, Any], folder: Path) -> dict[str, Any]:
             raise ValueError(f"the `auth-provider` {provider.get('name')} is not supported: use its credential plugin")
     if any(name in user for name in ("token", "username", *_CERTIFICATE_FIELDS)):
         user.pop("exec", None)  # kubectl runs no plugin beside other credentials
-    if (plugin := user.get("exec")) and os.sep in plugin.get("command", ""):
+    if (plugin := user.get("exec")) and os.sep in (plugin.get("command") or ""):
         user["exec"] = _resolve_paths(plugin, folder, "command")
     return user
 
@@ -58,20 +52,16 @@ def list_impersonation_headers(user: dict[str, Any]) -> list[tuple[str, str]]:
     if "as" not in user:
         raise ValueError(f"`{given[0]}` needs `as`, the user to act as")
     extras = user.get("as-user-extra", {})
-    if not isinstance(extras, dict):
-        raise TypeError("`as-user-extra` should be a mapping")
     headers = _make_headers("Impersonate-User", "as", [user["as"]])
     if "as-uid" in user:
         headers += _make_headers("Impersonate-Uid", "as-uid", [user["as-uid"]])
     headers += _make_headers("Impersonate-Group", "as-groups", user.get("as-groups", []))
     for key, values in extras.items():
-        headers += _make_headers(f"Impersonate-Extra-{quote(str(key), safe='')}", f"as-user-extra.{key}", values)
+        headers += _make_headers(f"Impersonate-Extra-{quote(str(key), safe='')}", f"as-user-extra.{key}", values or [])
     return headers
 
 
-def _make_headers(header: str, field: str, values: object) -> list[tuple[str, str]]:
-    if not isinstance(values, list):
-        raise TypeError(f"`{field}` should be a list")
+def _make_headers(header: str, field: str, values: list[Any]) -> list[tuple[str, str]]:
     if not all(isinstance(each, str) and each.isprintable() for each in values):
         raise ValueError(f"`{field}` should have only printable text")
     return [(header, each.encode().decode("latin-1")) for each in values]  # so that http.client sends UTF-8

@@ -1,8 +1,8 @@
 """How the API server is reached and how it knows us, by the official client's own means.
 
-Kubeconfig files with all their ways of authentication (tokens, client certificates, exec plugins, cloud providers) and
-service accounts are the official client's business; this module chooses between them, and adds impersonation. The
-client's typed half is never loaded: it costs a second and 60 MB.
+The official client turns a context or a service account into settings. This module chooses between the two, and adds
+what the client does otherwise than kubectl: impersonation, proxies and credential plugins. The client's typed half is
+never loaded: it costs a second and 60 MB.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import socket
 import threading
 import time
@@ -19,18 +18,20 @@ from collections.abc import Callable, Mapping, MutableMapping
 from concurrent.futures import Future, wait
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from hamgr.kube._kubeconfig_fields import IMPERSONATION, list_impersonation_headers, translate_cluster, translate_user
 from hamgr.kube.errors import BadConfiguration, Unauthorized, Unavailable
-from hamgr.nesting import check_yaml
+
+if TYPE_CHECKING:
+    from hamgr.kube.kubeconfig import Context
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _RELOAD_S = 10.0
 _REFRESH_WAIT_S = 0.1  # enough to read a rotated token file
 _ABANDON_S = 120.0  # a plugin that has not answered by then is run again
-_HEADERS_LAST_S = 10.0  # the client renews a token minutes before it expires
+_HEADERS_LAST_S = 10.0  # a token is renewed at least a minute before it expires
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,7 +133,7 @@ class Connection:
                 self._headers = {str(a["key"]): str(a["value"]) for a in said if a["in"] == "header" and a["value"]}
 
     def _load_again(self) -> None:
-        loaded = _load(self._config)
+        loaded = _load(self._config, is_refused=True)
         with self._lock:
             old, (self._settings, self.rest) = self.rest, loaded
         old.close()
@@ -166,7 +167,8 @@ def _await_credentials(future: Future[None], timeout_s: float) -> None:
         raise Unavailable(0, "Timeout", text) from None
 
 
-def _load(config: KubeConfig) -> tuple[Any, Any]:
+def _load(config: KubeConfig, *, is_refused: bool = False) -> tuple[Any, Any]:
+    """is_refused: the last credentials have failed, so a plugin is run again."""
     from kubernetes.client.configuration import Configuration  # 0.2 s: only for those who speak to Kubernetes
     from kubernetes.client.rest import RESTClientObject
     from urllib3.exceptions import InsecureRequestWarning
@@ -175,12 +177,11 @@ def _load(config: KubeConfig) -> tuple[Any, Any]:
     settings.impersonation = []  # not one of the client's settings
     source = _source(config)
     try:
-        _fill(settings, source, config.context)
+        _fill(settings, source, config.context, is_refused=is_refused)
     except (BadConfiguration, Unauthorized):
         raise
-    except Exception as error:  # the loaders raise whatever a wrong file provokes: YAML, OS, key and type errors
-        why = _fault_in(source, config.context) or error
-        raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {why}") from error
+    except Exception as error:  # the loaders raise whatever a wrong file provokes: OS, key and type errors
+        raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {error}") from error
     if not settings.verify_ssl:  # the kubeconfig asks for it, and kubectl says nothing either
         warnings.filterwarnings(
             "ignore", f".*host '{re.escape(urlsplit(settings.host).hostname or '')}'", InsecureRequestWarning
@@ -198,7 +199,7 @@ def find_namespace(config: KubeConfig) -> str:
     """Return the namespace that kubectl would use. The kubeconfig must have been loaded successfully before."""
     if (source := _source(config)) is None:
         return "default"
-    return str(_merge(source, config.context)[1]["context"].safe_get("namespace") or "default")
+    return _read_context(source, config.context).namespace
 
 
 def write_credentials(config: KubeConfig, file: Path) -> str:
@@ -212,33 +213,28 @@ def write_credentials(config: KubeConfig, file: Path) -> str:
     rest.close()
     tokens = (value.removeprefix("Bearer ") for value in settings.api_key.values())
     user = {"token": next(tokens, None), "client-certificate": settings.cert_file, "client-key": settings.key_file}
-    merged, chosen = _merge(source, config.context)
-    name = chosen["context"].safe_get("user")
-    own, _ = _read_entry(merged, "user", name)
-    user |= {field: own[field] for field in IMPERSONATION if field in own}
-    file.write_text(json.dumps({"apiVersion": "v1", "kind": "Config", "users": [{"name": name, "user": user}]}))
+    own = _read_context(source, config.context).user
+    user |= {field: own.fields[field] for field in IMPERSONATION if field in own.fields}
+    file.write_text(json.dumps({"apiVersion": "v1", "kind": "Config", "users": [{"name": own.name, "user": user}]}))
     return f"{file}{os.pathsep}{source}"
 
 
-def _merge(source: Path, context: str) -> tuple[Any, Any]:
-    """Return the merged files and the context. As in kubectl, the first current context wins, not the client's last."""
-    from kubernetes.config.kube_config import KubeConfigMerger
+def _read_context(source: Path, name: str) -> Context:
+    """Raises BadConfiguration."""
+    from hamgr.kube.kubeconfig import KubeconfigError, read_context
 
-    for file in filter(Path.is_file, (Path(each).expanduser() for each in str(source).split(os.pathsep))):
-        check_yaml(file.read_bytes())
-    merger = KubeConfigMerger(str(source))  # type: ignore[no-untyped-call]
-    if merger.config is None:
-        raise ValueError("none of its files exists")
-    current = filter(None, (file.get("current-context") for file in merger.config_files.values()))
-    return merger.config, merger.config["contexts"].get_with_name(context or next(current, ""))
-
-
-def _read_entry(merged: Any, kind: str, name: str | None) -> tuple[dict[str, Any], Path]:
-    """Return the fields of a cluster or user, and the folder of the file that has them."""
-    entry = merged[f"{kind}s"].get_with_name(name, safe=kind == "user")
-    if entry is None:
-        return {}, Path()
-    return dict(entry.safe_get(kind) or {}), Path(entry.path).absolute().parent
+    files = [file for each in str(source).split(os.pathsep) if (file := Path(each).expanduser()).is_file()]
+    if not files and os.pathsep not in str(source):
+        raise BadConfiguration(
+            0, "BadConfiguration", f"kubeconfig {source} does not exist; set $KUBECONFIG or kubernetes.kubeconfig"
+        )
+    try:
+        return read_context(files, name)
+    except KubeconfigError as error:
+        remedy = "fix it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
+        raise BadConfiguration(
+            0, "BadConfiguration", f"{_described(source)} cannot be used: {error}; {remedy}"
+        ) from None
 
 
 def _source(config: KubeConfig) -> Path | None:
@@ -246,29 +242,31 @@ def _source(config: KubeConfig) -> Path | None:
     if config.kubeconfig is not None:
         return config.kubeconfig.expanduser()
     if os.environ.get("KUBECONFIG"):
-        return Path(os.environ["KUBECONFIG"])  # may be a list of files: the client merges them
+        return Path(os.environ["KUBECONFIG"])  # may be a list of files
     if SERVICE_ACCOUNT.exists():
         return None
     return Path("~/.kube/config").expanduser()
 
 
-def _fill(settings: Any, source: Path | None, context: str) -> None:
+def _fill(settings: Any, source: Path | None, context: str, *, is_refused: bool) -> None:
     from kubernetes.config.incluster_config import load_incluster_config
     from kubernetes.config.kube_config import load_kube_config_from_dict
 
+    from hamgr.kube.credential_plugin import fetch_credentials
+    from hamgr.kube.proxies import choose_proxy
+
+    settings.no_proxy = ""  # `choose_proxy` applies $NO_PROXY
     if source is None:
         load_incluster_config(client_configuration=settings)  # type: ignore[no-untyped-call]
+        settings.proxy, settings.proxy_headers = choose_proxy(settings.host, "")
         return
-    if os.pathsep not in str(source) and not source.is_file():
-        raise BadConfiguration(
-            0, "BadConfiguration", f"kubeconfig {source} does not exist; set $KUBECONFIG or kubernetes.kubeconfig"
-        )
-    merged, chosen = _merge(source, context)
-    cluster = translate_cluster(*_read_entry(merged, "cluster", chosen["context"]["cluster"]))
-    user = translate_user(*_read_entry(merged, "user", chosen["context"].safe_get("user")))
+    chosen = _read_context(source, context)
+    cluster = translate_cluster(chosen.cluster.fields, chosen.cluster.folder)
+    user = translate_user(chosen.user.fields, chosen.user.folder)
     settings.impersonation = list_impersonation_headers(user)
-    if "proxy-url" in cluster:
-        settings.no_proxy = ""  # in kubectl, $NO_PROXY exempts only from the environment's proxy
+    proxy = choose_proxy(cluster["server"], cluster.get("proxy-url", ""))
+    if plugin := user.pop("exec", None):
+        user |= fetch_credentials(plugin, cluster, is_refused=is_refused)
     document = {
         "clusters": [{"name": "chosen", "cluster": cluster}],
         "users": [{"name": "chosen", "user": user}],
@@ -277,25 +275,11 @@ def _fill(settings: Any, source: Path | None, context: str) -> None:
     load_kube_config_from_dict(  # type: ignore[no-untyped-call]
         document, context="chosen", client_configuration=settings, persist_config=False
     )
-    plugin = user.get("exec")
-    if plugin and not (settings.api_key or settings.cert_file):  # the client only logs that, and goes on anonymously
-        raise Unauthorized(401, "Unauthorized", _explain_plugin_failure(plugin))
-
-
-def _explain_plugin_failure(plugin: dict[str, Any]) -> str:
-    command = str(plugin.get("command"))
-    if shutil.which(command):
-        return f"the kubeconfig's credential plugin {command} failed: log in to your cluster again"
-    return f"the kubeconfig's credential plugin {command} is not installed. {plugin.get('installHint', '')}".strip()
-
-
-def _fault_in(source: Path | None, context: str) -> str:
-    """What is wrong with a kubeconfig that the client has refused, and what to do; empty: its own word has to do."""
-    from hamgr.kube.kubeconfig import fault_of
-
-    files = [] if source is None else [Path(each).expanduser() for each in str(source).split(os.pathsep)]
-    fault = fault_of([file for file in files if file.is_file()], context)
-    return fault and f"{fault}; fix it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
+    settings.proxy, settings.proxy_headers = proxy
+    if plugin and "token" in user:
+        settings.refresh_api_key_hook = lambda _settings: settings.api_key.update(
+            BearerToken=f"Bearer {fetch_credentials(plugin, cluster)['token']}"
+        )
 
 
 def _described(source: Path | None) -> str:

@@ -5,6 +5,7 @@ import json
 import os
 import ssl
 import subprocess
+import sys
 import threading
 import time
 from contextlib import closing
@@ -13,7 +14,6 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 import trustme
 
-from hamgr.kube import _kubeconfig_fields
 from hamgr.kube.connection import Connection, KubeConfig, write_credentials
 from hamgr.kube.errors import BadConfiguration, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
@@ -149,16 +149,15 @@ def test_the_credentials_for_kubectl_exec_keep_the_impersonation(server, configu
     ("user", "cluster", "refusal"),
     [
         ({"as-groups": ["viewers"]}, {}, "`as-groups` needs `as`"),
-        ({"as": "jane", "as-groups": "viewers"}, {}, "`as-groups` should be a list"),
+        ({"as": "jane", "as-groups": "viewers"}, {}, "`user.as-groups` .* is text, and should be a list"),
         ({"as": "jane\nX: y"}, {}, "`as` should have only printable text"),
         ({"auth-provider": {"name": "azure"}}, {}, "`auth-provider` azure is not supported"),
         (make_oidc(-1), {}, "`id-token` of its `auth-provider` has expired"),
         ({"tokenFile": "missing"}, {}, "users/missing"),
-        ({}, {"proxy-url": "socks5://127.0.0.1:1"}, "`proxy-url` with socks5 needs the package PySocks"),
+        ({}, {"proxy-url": "ftp://127.0.0.1:1"}, "`proxy-url` should be http://"),
     ],
 )
-def test_a_field_that_cannot_be_honored_is_refused_by_name(configure, monkeypatch, user, cluster, refusal):
-    monkeypatch.setattr(_kubeconfig_fields, "find_spec", lambda _: None)
+def test_a_field_that_cannot_be_honored_is_refused_by_name(configure, user, cluster, refusal):
     configure(user, cluster)
     with pytest.raises(BadConfiguration, match=refusal):
         Connection(KubeConfig())
@@ -168,3 +167,60 @@ def test_a_missing_credential_plugin_is_reported_with_its_install_hint(configure
     configure({"exec": EXEC | {"command": "no-such-login", "installHint": "Get it from your provider."}})
     with pytest.raises(Unauthorized, match=r"no-such-login is not installed\. Get it from your provider"):
         Connection(KubeConfig())
+
+
+@pytest.mark.parametrize(
+    ("user", "cluster", "field"),
+    [
+        ({}, {"insecure-skip-tls-verify": "false"}, "cluster.insecure-skip-tls-verify"),
+        ({}, {"insecure-skip-tls-verify": 1}, "cluster.insecure-skip-tls-verify"),
+        ({}, {"tls-server-name": ["api.example"]}, "cluster.tls-server-name"),
+        ({"token": 123456}, {}, "user.token"),
+        ({"as": False}, {}, "user.as"),
+        ({"as": "jane", "as-user-extra": {"reason": "audit"}}, {}, "user.as-user-extra.reason"),
+        ({"exec": EXEC | {"command": "./login", "args": "get-token"}}, {}, "user.exec.args"),
+        ({"exec": EXEC | {"command": "./login", "provideClusterInfo": "false"}}, {}, "user.exec.provideClusterInfo"),
+        ({"exec": EXEC | {"command": "./login", "env": [{"name": "A", "value": 1}]}}, {}, "user.exec.env[0].value"),
+    ],
+)
+def test_a_field_of_the_wrong_type_is_refused_as_by_kubectl(configure, user, cluster, field):
+    configure(user, cluster)
+    with pytest.raises(BadConfiguration) as refused:
+        Connection(KubeConfig())
+    assert f"`{field}` in entry 1 of" in refused.value.message
+    assert "123456" not in refused.value.message.rpartition("/")[2]
+    assert subprocess.run(["kubectl", "config", "view"], capture_output=True).returncode == 1
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_files_from_an_editor_on_windows_are_read(server, configure, tmp_path, encoding):
+    configure({"tokenFile": "token"})
+    (tmp_path / "config").write_text((tmp_path / "config").read_text(), encoding)
+    send_with_kubectl()
+    (tmp_path / "users/token").write_text("from-file\r\n", "utf-8-sig")
+    send_with_hamgr()
+    assert server.seen[-1] == server.seen[0]
+
+
+def test_a_plugin_gets_the_same_request_as_from_kubectl_and_may_answer_with_a_certificate(server, configure, tmp_path):
+    pem = (tmp_path / "users/jane.pem").read_text()
+    answer = EXEC | {"kind": "ExecCredential", "status": {"clientCertificateData": pem, "clientKeyData": pem}}
+    (tmp_path / "answer").write_text(json.dumps(answer))
+    script = 'echo $KUBERNETES_EXEC_INFO >> "$TO/requests"; cat "$TO/answer"'
+    plugin = {"command": "sh", "args": ["-c", script], "env": [{"name": "TO", "value": str(tmp_path)}]}
+    extension = {"name": "client.authentication.k8s.io/exec", "extension": {"audience": "shop"}}
+    configure({"exec": EXEC | plugin | {"provideClusterInfo": True}}, {"extensions": [extension]})
+    send_with_hamgr()
+    send_with_hamgr()
+    send_with_kubectl()
+    ours, theirs = map(json.loads, (tmp_path / "requests").read_text().splitlines())
+    assert ours == theirs
+    assert server.seen[0] == server.seen[-1] == ([], True)
+
+
+def test_a_failing_plugin_runs_once_and_its_message_is_shown_while_the_output_is_redirected(configure):
+    configure({"exec": EXEC | {"command": "sh", "args": ["-c", "echo enter the code ABCD >&2; exit 1"]}})
+    command = [os.path.join(os.path.dirname(sys.executable), "kubectl-hamgr"), "status"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    prompt, error = done.stderr.splitlines()
+    assert (prompt, "credential plugin sh failed" in error) == ("enter the code ABCD", True)

@@ -1,0 +1,38 @@
+"""Reads the files that users name, up to a limit: a wrong path may lead to a disk image or to /dev/zero.
+
+Every failure is an OSError whose `strerror` completes the sentence "FILE cannot be read: ".
+"""
+
+from __future__ import annotations
+
+import errno
+
+TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
+if TYPE_CHECKING:
+    from os import PathLike
+    from typing import BinaryIO
+
+MAX_BYTES = 16 << 20
+"""For settings, kubeconfigs, certificates, and files with a password, token or URL."""
+MAX_DOCUMENT_BYTES = 128 << 20
+"""For what programs write: snapshots and rendered charts."""
+
+
+def read_stream(stream: BinaryIO, name: str, limit: int = MAX_BYTES) -> bytes:
+    data = stream.read(limit + 1)
+    if len(data) > limit:
+        raise OSError(errno.EFBIG, f"it is larger than {limit >> 20} MiB", name)
+    return data
+
+
+def read_file(path: str | PathLike[str], limit: int = MAX_BYTES) -> bytes:
+    with open(path, "rb") as file:
+        return read_stream(file, str(path), limit)
+
+
+def read_text_file(path: str | PathLike[str]) -> str:
+    """Return the text without the byte-order mark that some editors write, whatever the locale is."""
+    try:
+        return read_file(path).decode("utf-8-sig")
+    except UnicodeDecodeError:
+        raise OSError(errno.EILSEQ, "it is not UTF-8 text", str(path)) from None
