@@ -10,10 +10,12 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import partial
+from http.client import HTTPException
 from itertools import cycle
+from pathlib import Path
 from typing import Any
 from urllib.request import getproxies
 
@@ -22,8 +24,8 @@ from tenacity import RetryError, Retrying, retry_if_exception_type, wait_exponen
 from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
-from hamgr import __version__
 from hamgr.alerts._chat_urls import find_apprise_url
+from hamgr.alerts.request import Reply, send_request
 from hamgr.lookups import find_addresses, list_hurried_environments, recall_addresses
 from hamgr.masking import hide_url_tokens
 from hamgr.nesting import load_json
@@ -36,7 +38,10 @@ _FAILED_FOR_NOW = frozenset((408, 425, 429))
 _APPRISE_START_S = 5.0
 _LOOKUP_PAUSE_S = 0.2
 _LOOKUP_FAILED = re.compile(r"name resolution|name or service not known|(not|unable to) resolve", re.IGNORECASE)
-_REPLY_BYTES = 4096
+_IGNORED = {  # what the hosted Healthchecks.io answers, with status 200
+    b"OK (not found)": "does not know this URL: it is mistyped, or its check was deleted",
+    b"OK (rate limited)": "has ignored the request, because it gets too many",
+}
 
 
 class NotDelivered(Exception):
@@ -87,23 +92,26 @@ class Webhooks:
         self._closing = closing
         self._chat_slots = threading.Semaphore(2)  # each process counts against the memory limit of hamgrd's pod
 
-    def post(self, url: str, body: Mapping[str, Any], timeout_s: float, ca: str = "") -> None:
+    def post(self, url: str, body: Mapping[str, Any], timeout_s: float, ca: Sequence[Path] = ()) -> None:
         """Post until it is taken, or the time is over; a refusal ends it at once. Raises NotDelivered.
 
-        ca: certificate authorities to trust beside the system's, as PEM.
+        ca: certificate authorities to trust beside the system's, as PEM files.
         """
         data, where = json.dumps(body, ensure_ascii=False).encode(), hide_url_tokens(url)
-        self._repeat(partial(self._attempt, _open_pool(ca), url, where, data), where, timeout_s)
+        self._repeat(partial(self._attempt, ca, url, where, data), where, timeout_s)
 
-    def ping(self, url: str, timeout_s: float, ca: str = "") -> None:
+    def ping(self, url: str, timeout_s: float, ca: Sequence[Path] = ()) -> None:
         """As `post`, but a GET, which all dead man's switches take."""
         where = hide_url_tokens(url)
-        self._repeat(partial(self._attempt, _open_pool(ca), url, where, None), where, timeout_s)
+        self._repeat(partial(self._attempt, ca, url, where, None), where, timeout_s)
 
-    def post_chat(self, url: str, message: Mapping[str, str], timeout_s: float, ca: str = "") -> None:
+    def post_chat(self, url: str, message: Mapping[str, str], timeout_s: float, ca: Sequence[Path] = ()) -> None:
         """As `post`, in the format of the URL's service. message: as `format_chat` returns it."""
         addresses = {host: recall_addresses(host)} if (host := _find_host(url)) else {}
-        order, where = json.dumps({**message, "url": url, "ca": ca, "addresses": addresses}), hide_url_tokens(url)
+        order, where = (
+            json.dumps({**message, "url": url, "ca": list(map(str, ca)), "addresses": addresses}),
+            hide_url_tokens(url),
+        )
         self._repeat(partial(self._call_apprise, order, where), where, timeout_s)
 
     def _repeat(self, attempt: Callable[[float], None], where: str, timeout_s: float) -> None:
@@ -131,66 +139,50 @@ class Webhooks:
         if code != os.EX_OK:
             raise NotDelivered(f"{where} {why}")
 
-    def _attempt(self, pool: urllib3.PoolManager, url: str, where: str, data: bytes | None, timeout_s: float) -> None:
-        try:
-            response = _post(pool, url, data, timeout_s)
-        except urllib3.exceptions.HTTPError as error:
-            raise _TryAgain(_trouble(error, timeout_s)) from None
-        refusal = _read_refusal(response, url) if 200 <= response.status < 300 else ""
-        response.close()
-        response.release_conn()
-        if response.status >= 500 or response.status in _FAILED_FOR_NOW:
-            raise _TryAgain(f"answered {response.status}")
-        if not 200 <= response.status < 300:
-            raise NotDelivered(f"{where} answered {response.status}")
-        if refusal:
-            raise NotDelivered(f"{where} answered {response.status}, but refused the message: {refusal}")
+    def _attempt(self, ca: Sequence[Path], url: str, where: str, data: bytes | None, timeout_s: float) -> None:
+        reply = _request(ca, url, data, timeout_s)
+        if reply.status >= 500 or reply.status in _FAILED_FOR_NOW:
+            raise _TryAgain(f"answered {reply.status}")
+        if not 200 <= reply.status < 300:
+            raise NotDelivered(f"{where} answered {reply.status}")
+        if ignored := _IGNORED.get(reply.body.strip()):
+            raise NotDelivered(f"{where} answered {reply.status}, but {ignored}")
+        if refusal := _read_refusal(reply, url):
+            raise NotDelivered(f"{where} answered {reply.status}, but refused the message: {refusal}")
 
 
-def _read_refusal(response: urllib3.BaseHTTPResponse, url: str) -> str:
-    """Return the error code in a reply like those of chat services, or "". Reads once: a reply may never end."""
-    if not isinstance(response, urllib3.HTTPResponse) or "json" not in response.headers.get("Content-Type", ""):
-        return ""
+def _read_refusal(reply: Reply, url: str) -> str:
+    """Return the error code in a reply like those of chat services, or ""."""
     try:
-        reply = load_json(response.read1(_REPLY_BYTES))
-    except (urllib3.exceptions.HTTPError, OSError, ValueError):
+        document = load_json(reply.body) if "json" in reply.content_type else None
+    except ValueError:
         return ""
-    if not isinstance(reply, dict):
+    if not isinstance(document, dict):
         return ""
     field = "code" if "/open-apis/bot/" in url else "errcode"  # outside Feishu, `code` has no common meaning
-    if isinstance(code := reply.get(field), int) and code not in (0, response.status):
+    if isinstance(code := document.get(field), int) and code not in (0, reply.status):
         return f"{field} is {code}"
-    return "ok is false" if reply.get("ok") is False else ""
+    return "ok is false" if document.get("ok") is False else ""
 
 
-def _post(pools: urllib3.PoolManager, url: str, data: bytes | None, timeout_s: float) -> urllib3.BaseHTTPResponse:
-    """Post to the first of the host's addresses that accepts a connection. Without data, the request is a GET.
-
-    Raises _TryAgain, urllib3's HTTPError.
-    """
-    target, host = urllib3.util.parse_url(url), _find_host(url)
+def _request(ca: Sequence[Path], url: str, data: bytes | None, timeout_s: float) -> Reply:
+    """Raises _TryAgain, NotDelivered."""
+    if not (host := _find_host(url)):
+        raise NotDelivered(f"{hide_url_tokens(url)} is not a valid URL. Percent-encode any /, ? or # in its password")
     try:
-        *others, last = find_addresses(host)
+        addresses = list(find_addresses(host))
     except (OSError, UnicodeError):
         raise _TryAgain("cannot be reached: its name does not resolve") from None
-    authority = (target.host or "").rstrip(".")
-    if target.port not in (None, urllib3.connection.port_by_scheme.get(target.scheme or "")):
-        authority += f":{target.port}"
-    headers = {"Host": authority, "User-Agent": f"hamgr/{__version__}"}
-    headers |= {} if data is None else {"Content-Type": "application/json"}
-    method = "GET" if data is None else "POST"
-
-    def post_to(address: str) -> urllib3.BaseHTTPResponse:
-        pool = pools.connection_from_host(address, target.port, target.scheme, {"server_hostname": host})
-        timeout = urllib3.Timeout(total=timeout_s)
-        return pool.urlopen(
-            method, target.request_uri, data, headers, timeout=timeout, redirect=False, preload_content=False
-        )
-
-    for address in others:
-        with suppress(urllib3.exceptions.ConnectTimeoutError):  # which includes a refusal
-            return post_to(address)
-    return post_to(last)
+    target = urllib3.util.parse_url(url)
+    tls = _make_tls_context(ca) if target.scheme == "https" else None
+    try:
+        return send_request(target, addresses, data, tls, timeout_s)
+    except ssl.SSLError as error:
+        raise _TryAgain(f"cannot be trusted: {error}") from None
+    except TimeoutError:
+        raise _TryAgain(f"did not answer within {timeout_s:g} s") from None
+    except (OSError, HTTPException):
+        raise _TryAgain("cannot be reached") from None
 
 
 def _find_host(url: str) -> str:
@@ -217,22 +209,14 @@ def is_chat(url: str) -> bool:
     return find_apprise_url(url) is not None
 
 
-@lru_cache(maxsize=2)
-def _open_pool(ca: str) -> urllib3.PoolManager:
+def _make_tls_context(ca: Sequence[Path]) -> ssl.SSLContext:
     """Raises NotDelivered."""
-    if not ca:
-        return urllib3.PoolManager(num_pools=4, retries=False)
     context = ssl.create_default_context()
-    try:
-        context.load_verify_locations(cadata=ca)
-    except ssl.SSLError:
-        raise NotDelivered("ca.crt (the chart's caSecret) holds no certificate in PEM format") from None
-    return urllib3.PoolManager(num_pools=4, retries=False, ssl_context=context)
-
-
-def _trouble(error: Exception, timeout_s: float) -> str:
-    if isinstance(error, urllib3.exceptions.SSLError):
-        return f"cannot be trusted: {error}"
-    refused = isinstance(error, urllib3.exceptions.NewConnectionError)  # which is a kind of time-out there
-    silent = isinstance(error, urllib3.exceptions.TimeoutError) and not refused
-    return f"did not answer within {timeout_s:g} s" if silent else "cannot be reached"
+    for file in ca:
+        try:
+            context.load_verify_locations(file)
+        except ssl.SSLError:
+            raise NotDelivered("ca.crt (the chart's caSecret) holds no certificate in PEM format") from None
+        except OSError as error:
+            raise NotDelivered(f"{file} cannot be read: {error.strerror}") from None
+    return context

@@ -11,8 +11,9 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from hamgr.files import read_text_file
+
 _URL = re.compile(r"[a-z][a-z0-9]*://[^\s/]+\S*\Z")
-_LONGEST_URL = 4096
 
 
 class NotAllowed(Exception):
@@ -42,22 +43,16 @@ class Directories:
         else:
             return webhook
         try:
-            with found.open(encoding="utf-8") as file:
-                url = file.read(_LONGEST_URL).strip()
-        except (OSError, UnicodeDecodeError) as error:
-            why = getattr(error, "strerror", "") or "it is not UTF-8 text"
-            raise NotAllowed(f"{found} cannot be read: {why}") from None
+            url = read_text_file(found).strip()
+        except OSError as error:
+            raise NotAllowed(f"{found} cannot be read: {error.strerror}") from None
         if not _URL.match(url):
             raise NotAllowed(f"{found} holds no URL: write https://HOST/... into it, and nothing else")
         return url
 
-    def read_ca(self) -> str:
-        """Return the private certificate authorities of webhooks, as PEM; "" if there are none. Raises NotAllowed."""
-        files = [directory / "ca.crt" for directory in self.listed]
-        try:
-            return "\n".join(file.read_text("ascii", "ignore") for file in files if os.path.isfile(file))
-        except OSError as error:
-            raise NotAllowed(f"{error.filename} cannot be read: {error.strerror}") from None
+    def find_ca_files(self) -> list[Path]:
+        """Return the files with the private certificate authorities of webhooks."""
+        return [file for directory in self.listed if os.path.isfile(file := directory / "ca.crt")]
 
     def _find_secret(self, name: str, key: str = "url") -> Path:
         if not (found := self.secrets / name / key).is_file():

@@ -113,7 +113,7 @@ class AlertSender:
             url = self.directories.url(webhook)
             if not url.startswith(("http://", "https://")):
                 raise NotAllowed(f"{webhook} holds no URL that begins with https:// or http://")
-            self.webhooks.ping(url, _PING_S, self.directories.read_ca())
+            self.webhooks.ping(url, _PING_S, self.directories.find_ca_files())
         except (NotAllowed, NotDelivered) as error:
             log.warning("ping_failed", why=str(error))
             self._ping_trouble = f"{self.node} cannot request the ping URL, whose service will raise an alarm: {error}"
@@ -396,7 +396,7 @@ class _Channel:
         if url and is_chat(url):
             batch += self._gather(CHAT_BYTES - len(format_line(message).encode()))
             chat = format_chat([each.message for each in batch], sender.cluster, sender.site)
-            sender.webhooks.post_chat(url, chat, settings.timeout_s, sender.directories.read_ca())
+            sender.webhooks.post_chat(url, chat, settings.timeout_s, sender.directories.find_ca_files())
         elif url:
             told = body(
                 message,
@@ -408,7 +408,7 @@ class _Channel:
                 params=settings.params,
                 site=sender.site,
             )
-            sender.webhooks.post(url, told, settings.timeout_s, sender.directories.read_ca())
+            sender.webhooks.post(url, told, settings.timeout_s, sender.directories.find_ca_files())
         else:
             program = sender.directories.program(alert.path)
             variables = environment(

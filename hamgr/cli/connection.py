@@ -12,6 +12,7 @@ from pathlib import Path
 
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
+from hamgr.files import read_file, read_text_file
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -187,7 +188,7 @@ def _settings(target: Target) -> tuple[Mapping[str, Any], Path]:
     from hamgr.clusterfile.source import ConfigError, read_yaml
 
     try:
-        source = read_yaml(path.read_text(encoding="utf-8"), str(path))
+        source = read_yaml(read_file(path).decode("utf-8-sig"), str(path))
     except OSError as error:
         text = f"the settings file {path} cannot be read: {error.strerror}; {_other_file(error)}"
         raise CommandError(text, Exit.NO_INPUT) from None
@@ -233,6 +234,6 @@ def _password(etcd: Mapping[str, Any], base: Path) -> str | None:
     if path is None:
         return None
     try:
-        return path.read_text(encoding="utf-8").strip()
+        return read_text_file(path).strip()
     except OSError as error:
         raise CommandError(f"etcd's password file {path} cannot be read: {error.strerror}", Exit.CONFIG) from None

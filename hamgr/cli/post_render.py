@@ -16,6 +16,7 @@ from hamgr.api.exits import Exit
 from hamgr.cli.connection import target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.handover import connect_to_kubernetes
+from hamgr.files import MAX_DOCUMENT_BYTES, read_stream
 from hamgr.kube.connection import KubeConfig
 
 
@@ -73,6 +74,16 @@ def post_render(ctx: click.Context, /, *, workload: str, kube_context: str, writ
     where, (namespace, _, reference) = target(ctx), workload.partition("/")
     if kube_context:
         where = replace(where, kubernetes=replace(where.kubernetes or KubeConfig(), context=kube_context))
+    manifests = _read_manifests()
     with connect_to_kubernetes(where) as kube:
-        click.echo(patch_manifests(sys.stdin.read(), kube, reference, namespace), nl=False)
+        click.echo(patch_manifests(manifests, kube, reference, namespace), nl=False)
     return Exit.OK
+
+
+def _read_manifests() -> str:
+    try:
+        return read_stream(sys.stdin.buffer, "standard input", MAX_DOCUMENT_BYTES).decode("utf-8-sig")
+    except OSError as error:
+        raise CommandError(f"standard input cannot be read: {error.strerror}", Exit.NO_INPUT) from None
+    except UnicodeDecodeError:
+        raise CommandError("the manifests on standard input are not UTF-8 text", Exit.CONFIG) from None

@@ -12,6 +12,7 @@ from hamgr.cli.connection import Target, open_store, resolve
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.files import MAX_DOCUMENT_BYTES, read_file
 from hamgr.nesting import load_json
 from hamgr.planner import codec
 from hamgr.planner.snapshot import Snapshot
@@ -37,7 +38,7 @@ def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFi
 def read_snapshot_file(path: str) -> Snapshot:
     """Raises CommandError."""
     try:
-        return codec.decode(load_json(Path(path).read_bytes()), Snapshot)
+        return codec.decode(load_json(read_file(path, MAX_DOCUMENT_BYTES)), Snapshot)
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}", Exit.NO_INPUT) from None
     except ValueError as error:

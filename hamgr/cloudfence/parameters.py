@@ -7,6 +7,7 @@ from pathlib import Path
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from hamgr.api.machines import AGENT
+from hamgr.files import read_text_file
 
 SUMMARY = "Stops and starts machines of AWS and Tencent Cloud"
 ACTIONS = ("off", "on", "reboot", "status", "monitor", "metadata")
@@ -47,8 +48,8 @@ def read_parameters(lines: Iterable[str]) -> dict[str, str]:
 
 def _read_directory(directory: Path) -> dict[str, str]:
     try:
-        found = {name: (directory / name).read_text().strip() for name in PARAMETERS if (directory / name).exists()}
-    except (OSError, UnicodeDecodeError) as error:
+        found = {name: read_text_file(directory / name).strip() for name in PARAMETERS if (directory / name).exists()}
+    except OSError as error:
         raise ParameterError(f"cannot read the files in {directory}: {error}") from None
     if not (found.get("access_key") and found.get("secret_key")):
         raise ParameterError(f"{directory} lacks access_key or secret_key: create the Secret, or the files, with both")

@@ -6,7 +6,6 @@ import os
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from itertools import count
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -18,6 +17,7 @@ from tencentcloud.common.profile.http_profile import HttpProfile
 
 from hamgr.api.machines import RUNNING, STOPPED, TERMINATED
 from hamgr.cloudfence.machine import REQUEST_TIMEOUT_S, Busy, CloudError, NoAnswer
+from hamgr.files import read_text_file
 
 _CVM, _STS = ("cvm", "2017-03-12"), ("sts", "2018-08-13")
 _TKE_CLUSTERS, _TKE_MACHINES = ("tke", "2018-05-25"), ("tke", "2022-05-01")
@@ -51,7 +51,7 @@ class _TencentMachine:
             request = {
                 "RoleArn": os.environ["TKE_ROLE_ARN"],
                 "ProviderId": os.environ["TKE_PROVIDER_ID"],
-                "WebIdentityToken": Path(os.environ["TKE_WEB_IDENTITY_TOKEN_FILE"]).read_text(),
+                "WebIdentityToken": read_text_file(os.environ["TKE_WEB_IDENTITY_TOKEN_FILE"]),
                 "RoleSessionName": "hamgr",
             }
         except KeyError:

@@ -18,6 +18,7 @@ from hamgr.clusterfile.options import duration_ms
 from hamgr.clusterfile.source import ConfigError, read_yaml
 from hamgr.clusterfile.values import DNS_LABEL, DNS_NAME, DnsLabel, DnsName, Duration, Section, Value, wrong
 from hamgr.fencer.devices.programs import Programs
+from hamgr.files import read_file, read_text_file
 from hamgr.kube.connection import KubeConfig
 from hamgr.store.config import StoreConfig
 
@@ -359,9 +360,9 @@ class Settings(DaemonSection):
 
 def load_settings(path: Path) -> Settings:
     """Read the settings file. Raises SettingsError, with every problem at its line; FileNotFoundError and the like."""
-    text = path.read_bytes()
+    text = read_file(path)
     try:
-        return validated(read_yaml(text.decode(), str(path)), Settings)
+        return validated(read_yaml(text.decode("utf-8-sig"), str(path)), Settings)
     except UnicodeDecodeError:
         raise SettingsError(f"{path} is not UTF-8 text") from None
     except ConfigError as error:
@@ -423,7 +424,7 @@ def seconds(duration: str) -> float:
 def read_boot_id(path: Path) -> str:
     """What tells this boot of the machine from others. Raises SettingsError."""
     try:
-        boot_id = path.read_text(encoding="utf-8").strip()
+        boot_id = read_text_file(path).strip()
     except OSError as error:
         raise SettingsError(f"the boot id file {path} cannot be read: {error.strerror}") from None
     if not boot_id:
@@ -445,6 +446,6 @@ def _password(path: Path | None) -> str | None:
     if path is None:
         return None
     try:
-        return path.read_text(encoding="utf-8").strip()
+        return read_text_file(path).strip()
     except OSError as error:
         raise SettingsError(f"etcd's password file {path} cannot be read: {error.strerror}") from None

@@ -10,6 +10,7 @@ from contextlib import closing, contextmanager
 from http.client import HTTPException, HTTPResponse, HTTPSConnection
 from pathlib import Path
 
+from hamgr.files import read_text_file
 from hamgr.kube.connection import SERVICE_ACCOUNT, socket_options
 from hamgr.kube.errors import Unavailable, from_status, from_watch_event
 from hamgr.kube.objects import CONFIG_MAP, Obj
@@ -59,7 +60,7 @@ class ConfigMapClient:
         asked, server = f"{method} {path.partition('?')[0]}", f"{self._host}:{self._port}"
         try:
             context = ssl.create_default_context(cafile=self._account / "ca.crt")
-            token = (self._account / "token").read_text().strip()
+            token = read_text_file(self._account / "token").strip()
             headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"}
             with closing(HTTPSConnection(self._host, self._port, timeout=_TIMEOUT_S, context=context)) as connection:
                 connection.request(method, path, json.dumps(patch) if patch else None, headers)

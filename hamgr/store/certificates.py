@@ -11,6 +11,7 @@ from math import inf
 from typing import Any, NamedTuple
 
 from hamgr.clock import is_date
+from hamgr.files import read_file
 from hamgr.store.config import StoreConfig
 
 CERTIFICATES = "certificates/"
@@ -38,7 +39,7 @@ def find_client_expiry(config: StoreConfig) -> float:
     if config.cert is None:
         return inf
     try:
-        validity = parse_validity(config.cert.read_bytes())
+        validity = parse_validity(read_file(config.cert))
     except (OSError, ValueError):  # the TLS library reports such a file
         return inf
     return validity.end if validity.is_due else inf

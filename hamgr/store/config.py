@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from hamgr.files import read_file
 from hamgr.store.errors import StoreConfigError
 
 DEFAULT_PORT = 2379
@@ -134,7 +135,7 @@ def parse_endpoint(text: str) -> Address:
 
 def _check_pem(what: str, path: Path) -> None:
     try:
-        content = path.read_bytes()
+        content = read_file(path)
     except OSError as error:
         raise StoreConfigError(f"the etcd {what} file {path} cannot be read: {error.strerror}") from None
     if b"-----BEGIN " not in content:

@@ -33,6 +33,7 @@ import grpc
 import grpc.aio
 
 from hamgr.clock import boottime
+from hamgr.files import read_file
 from hamgr.store.certificates import explain_expired
 from hamgr.store.cluster_names import REFRESH_S, find_target
 from hamgr.store.config import Address, StoreConfig
@@ -489,7 +490,7 @@ def _pem(config: StoreConfig) -> list[bytes | None] | None:
     """Authority, key and certificate; None: no TLS. Raises OSError."""
     if config.ca is None:
         return None
-    return [path.read_bytes() if path else None for path in (config.ca, config.key, config.cert)]
+    return [read_file(path) if path else None for path in (config.ca, config.key, config.cert)]
 
 
 def _credentials(pem: list[bytes | None] | None) -> Any:

@@ -14,6 +14,7 @@ from aiohttp import web as http
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import open_store, target, web_settings
 from hamgr.cli.exits import CommandError
+from hamgr.files import read_text_file
 from hamgr.web.server import application
 from hamgr.web.source import Source
 
@@ -59,7 +60,7 @@ def web(ctx: click.Context, listen: str | None, token_file: Path | None) -> int:
 
 def _read(path: Path) -> str:
     try:
-        token = path.read_text(encoding="utf-8").strip()
+        token = read_text_file(path).strip()
     except OSError as error:
         raise CommandError(f"the token file {path} cannot be read: {error.strerror}", Exit.NO_INPUT) from None
     if len(token) < 16:

@@ -61,7 +61,7 @@ REFUSED = {
     "not XML": ("nodes: [a, b]\n", "as printed by `cibadmin --query`"),
     "empty": ("", "is empty"),
     "truncated": (cib(A)[:300], "not well-formed"),
-    "binary": (bytes(range(256)), "not UTF-8"),
+    "binary": (bytes(range(256)), "not well-formed"),
     "unknown encoding": (b'<?xml version="1.0" encoding="klingon"?><cib/>', "not well-formed"),
     "encoding of several bytes": (b'<?xml version="1.0" encoding="shift_jis"?><cib/>', "not well-formed"),
     "two roots": ("<cib/><cib/>", "not well-formed"),
@@ -76,8 +76,9 @@ REFUSED = {
     ),
     "entity bomb in UTF-16": (
         '<!DOCTYPE cib [<!ENTITY a "ha"><!ENTITY b "&a;&a;&a;">]><cib>&b;</cib>'.encode("utf-16"),
-        "not UTF-8",
+        "document type declaration",
     ),
+    "reference to nothing in UTF-16": ('<cib><rule id-ref="M"/></cib>'.encode("utf-16"), 'id-ref="M"'),
     "undefined entity": ("<cib>&nothing;</cib>", "not well-formed"),
     "resource without id": (cib(f"<primitive {DUMMY}/>"), "<primitive> has no id"),
     "in which line": (

@@ -43,16 +43,11 @@ def parse_cib(source: str | bytes | PathLike[str]) -> Element:
     """Return the <cib> element with references resolved. A bare <configuration> gets one. Raises as `load_xml`."""
     data = _bytes_of(source)
     if len(data) > MAX_BYTES:
-        raise CibError(f"The CIB is {len(data) >> 20} MiB long; the limit is {MAX_BYTES >> 20} MiB.")
-    if data.count(b"<") - data.count(b"</") > MAX_ELEMENTS:
-        raise CibError(f"The CIB has more than {MAX_ELEMENTS} elements.")
-    if b"\0" in data and not data.startswith(b"BZh"):
-        raise CibError("The CIB is not UTF-8 text: it has NUL bytes.")
-    begins = data.removeprefix(b"\xef\xbb\xbf").lstrip()[:1]
-    if begins not in (b"", b"<"):  # what pcs or crm shows, or a cluster file
-        raise CibError(describe_format(data))
+        raise CibError(f"The CIB is larger than the limit of {MAX_BYTES >> 20} MiB.")
     try:
-        root = elements.parse(data)
+        root = elements.parse(data, MAX_ELEMENTS)
+    except elements.NotXml as error:  # what pcs or crm shows, or a cluster file
+        raise CibError(describe_format(data, str(error))) from None
     except elements.DocumentError as error:
         raise CibError(f"The CIB {error}.") from None
     if root.tag == "configuration":
@@ -60,7 +55,7 @@ def parse_cib(source: str | bytes | PathLike[str]) -> Element:
         root.children.append(configuration)
     if root.tag != "cib":
         raise CibError(f"The document's root element is <{root.tag}>, but a CIB's is <cib>.")
-    if b"id-ref" in data:
+    if any("id-ref" in element.attrib for element in root.iter()):
         _resolve_references(root)
         _limit_expansion(root)
     return root

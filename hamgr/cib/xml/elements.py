@@ -20,6 +20,10 @@ class DocumentError(ValueError):
     """The text is no XML document, or one that is not to be read; the message is half a sentence."""
 
 
+class NotXml(DocumentError):
+    """Not even the first element can be read, so the text may be in another format."""
+
+
 class Element:
     """An element: its tag, attributes and child elements, and the line on which it starts."""
 
@@ -65,7 +69,7 @@ class Element:
             waiting += reversed(element.children)
 
 
-def parse(document: bytes) -> Element:
+def parse(document: bytes, max_elements: int) -> Element:
     """The root element of a document; raises `DocumentError`.
 
     A document type declaration is refused: it is what entity bombs and references to files are made of.
@@ -73,10 +77,14 @@ def parse(document: bytes) -> Element:
     if not document.strip():
         raise DocumentError("is empty")
     above = Element("", {}, 0)
-    unfinished = [above]
+    unfinished, count = [above], 0
     parser = pyexpat.ParserCreate()
 
     def start(tag: str, attrib: dict[str, str]) -> None:
+        nonlocal count
+        count += 1
+        if count > max_elements:
+            raise DocumentError(f"has more than {max_elements} elements")
         if len(unfinished) > MAX_DEPTH:
             raise DocumentError(f"is {describe_limit()} at line {parser.CurrentLineNumber}")
         element = Element(tag, attrib, parser.CurrentLineNumber)
@@ -97,6 +105,7 @@ def parse(document: bytes) -> Element:
     except DocumentError:
         raise
     except (pyexpat.ExpatError, LookupError, ValueError) as error:  # the last two: encodings that cannot be read
-        raise DocumentError(f"is not well-formed XML: {error}") from None
+        kind = DocumentError if count else NotXml
+        raise kind(f"is not well-formed XML: {error}") from None
     # Taken out, since the parser and what it calls hold on to each other, and to all that they can reach.
     return above.children.pop()

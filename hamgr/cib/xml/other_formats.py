@@ -30,12 +30,14 @@ _FORMATS = (
 )
 
 
-def describe_format(data: bytes) -> str:
-    """Return a sentence that says what a file that is not XML is, and what to do with it."""
+def describe_format(data: bytes, fault: str) -> str:
+    """Return a sentence that says what a file that is not XML is, and what to do with it.
+
+    fault: what the XML parser has found, as half a sentence.
+    """
     if data.startswith(b"BZh"):
         return "This is a bzip2 archive, not a CIB: unpack it with `bunzip2` first."
     lines = [line.strip() for line in data[:65536].decode("utf-8-sig", "replace").splitlines()]
     found = (advice for line in lines for pattern, advice in _FORMATS if re.match(pattern, line))
-    return next(
-        found, "This is not a CIB, as printed by `cibadmin --query`; the name of a cluster file must end in .yaml."
-    )
+    unknown = "This is not a CIB, as printed by `cibadmin --query`; the name of a cluster file must end in .yaml."
+    return next(found, f"{unknown} It {fault}.")

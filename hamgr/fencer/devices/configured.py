@@ -14,6 +14,7 @@ from hamgr.fencer.devices.metadata import check_parameters, plug_parameter
 from hamgr.fencer.devices.programs import NotAllowed, Programs
 from hamgr.fencer.devices.provider_ids import ProviderPlugs
 from hamgr.fencer.topology import POWER_DEVICE, DeviceConfig, FencingConfig, FencingConfigError
+from hamgr.files import read_text_file
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET
@@ -73,11 +74,9 @@ def check_device(config: DeviceConfig, programs: Programs) -> tuple[list[str], s
 def _file(path: str, programs: Programs) -> dict[str, str]:
     """`name=value` lines; empty ones and comments (#) are skipped."""
     try:
-        lines = programs.parameter_file(path).read_text().splitlines()
+        lines = read_text_file(programs.parameter_file(path)).splitlines()
     except NotAllowed as error:
         raise DeviceError(str(error)) from None
-    except UnicodeDecodeError:
-        raise DeviceError(f"parameter file {path} is not UTF-8 text") from None
     except OSError as error:
         raise DeviceError(f"parameter file {path}: {error.strerror}") from None
     found = {}

@@ -75,6 +75,7 @@ def test_a_burst_reaches_wecom_in_order_and_in_few_messages_of_the_allowed_size(
         (SLACK, (404, "no_service"), "404"),
         (DINGTALK, (200, '{"errcode": 310000}'), "310000"),
         (FEISHU, (200, '{"code": 19021}'), "19021"),
+        (FEISHU, (200, '{"code": 9499, "msg": "Bad Request"}'), "9499"),
         (LARK, (200, '{"code": 19024}'), "19024"),
     ],
 )
@@ -93,7 +94,10 @@ def test_a_refusal_is_reported_once_and_without_the_token(sender, proxy, url, an
     [
         (WECOM, (200, '{"errcode": 45009}')),
         (DINGTALK, (200, '{"errcode": 410100}')),
+        (DINGTALK, (200, '{"errcode": 660026, "errmsg": "sending too many messages per minute"}')),
         (FEISHU, (200, '{"code": 11232}')),
+        (FEISHU, (400, '{"code": 9499, "msg": "too many request"}')),
+        (LARK, (200, '{"code": 9499, "msg": "too many request"}')),
         (LARK, (503, "later")),
     ],
 )
@@ -173,3 +177,12 @@ def test_a_webhooks_certificate_must_be_for_its_name_and_not_its_address(sender,
         configure(sender, f"https://{name}:{server.server_port}/hook?x=1", meta={"timeout": "1s"})
         assert result in send_test(sender)
     assert [path for path, _ in server.posted] == ["/hook?x=1"] * (result == "delivered")
+
+
+@pytest.mark.parametrize("scheme", ["https", "jsons"])
+def test_files_with_a_byte_order_mark_and_comments_in_any_language_are_read(sender, tmp_path, scheme):
+    with ChatServer(tmp_path) as server:
+        (tmp_path / "ca.crt").write_text(f"{server.ca.read_text()}# Autorité\n", "utf-8-sig")
+        (tmp_path / "url").write_text(f"{scheme}://{server.address}/hook\r\n", "utf-8-sig")
+        configure(sender, f"file:{tmp_path}/url", meta={"timeout": "5s"})
+        assert send_test(sender) == "delivered"

@@ -105,7 +105,7 @@ def test_a_settings_file_that_may_not_be_read_says_who_may(capsys, tmp_path, mon
         raise PermissionError(13, "Permission denied")
 
     (tmp_path / "secret.yaml").touch()
-    monkeypatch.setattr(Path, "read_text", refuse)
+    monkeypatch.setattr("hamgr.cli.connection.read_file", refuse)
     assert main(["--config", "secret.yaml", "status"]) == 66
     assert "secret.yaml cannot be read: Permission denied; run as a user who may read it" in capsys.readouterr().err
 
