@@ -19,7 +19,7 @@ from hamgr_sandbox.cluster import Sandbox
 
 from hamgr.kube.objects import Obj
 from hamgr.kube.volumes import Volume
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 
 CONTROLLER_ARGS = ("--controllers=*,-garbage-collector-controller", "--kube-api-qps=200", "--leader-elect=false")
 NAMESPACES = tuple(f"team-{number}" for number in range(20))

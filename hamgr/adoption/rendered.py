@@ -17,9 +17,8 @@ from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LABEL_ROLE, LABEL_SERVES, PVC, SERVICE, Obj, annotations_of, labels_of, name_of
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
-from hamgr.kube.workloads import is_adopted
+from hamgr.kube.workloads import LABEL_PROTECT, is_adopted
 from hamgr.nesting import compose_yaml, load_yaml
-from hamgr.protection.workloads import LABEL_PROTECT
 
 _SEPARATOR = re.compile(r"(^---(?:[ \t].*)?$\n?)", re.MULTILINE)
 

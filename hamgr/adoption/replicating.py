@@ -41,8 +41,8 @@ from hamgr.kube.pods import has_ended, is_ready
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
 from hamgr.kube.services import is_headless, selects
 from hamgr.kube.volumes import SELECTED_NODE
+from hamgr.kube.workloads import LABEL_PROTECT, format_id
 from hamgr.planner.node_set import WATCHED_ONLY
-from hamgr.protection.workloads import LABEL_PROTECT, format_id
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,8 +37,8 @@ from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
 from hamgr.kube.pods import is_ready
 from hamgr.kube.services import is_headless
 from hamgr.kube.volumes import claims_of
+from hamgr.kube.workloads import PROTECTED as PROTECT_LABELS
 from hamgr.kube.workloads import is_adopted
-from hamgr.protection.workloads import PROTECTED as PROTECT_LABELS
 
 _SWITCHOVER_S = 30.0
 

@@ -48,8 +48,8 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, node_of
 from hamgr.kube.volumes import claims_of, written_claims
+from hamgr.kube.workloads import PROTECTED as PROTECT_LABELS
 from hamgr.kube.workloads import is_adopted
-from hamgr.protection.workloads import PROTECTED as PROTECT_LABELS
 
 _OTHER_DISK_S = 120.0  # its zone may be gone
 

@@ -51,17 +51,10 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
+from hamgr.kube.workloads import LABEL_PROTECT, PROTECTED, format_id
 from hamgr.protection.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
 from hamgr.protection.replacement import FAILOVER_LOSES, describe_failover_price
-from hamgr.protection.workloads import (
-    ANNOTATION_REPLICAS,
-    ANNOTATION_UNPROTECTED,
-    LABEL_PROTECT,
-    PROTECTED,
-    Workload,
-    format_id,
-    parse_reference,
-)
+from hamgr.protection.workloads import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload, parse_reference
 from hamgr.store.errors import StoreError
 from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store

@@ -17,10 +17,10 @@ from hamgr.doctor.protected import list_unprotected
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, PV, PVC, VOLUME_ATTACHMENT, labels_of
-from hamgr.kube.workloads import WORKLOAD_KINDS
+from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.replacement import FAILOVER_LOSES
-from hamgr.protection.workloads import LABEL_PROTECT, Workload
+from hamgr.protection.workloads import Workload
 
 _NAMESPACED = (POD, PVC, *WORKLOAD_KINDS)
 _UNCHANGED = ". Nothing was changed"

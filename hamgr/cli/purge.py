@@ -21,7 +21,8 @@ from hamgr.kube.install import Install, find_install, is_orphaned
 from hamgr.kube.leftovers import Leftover
 from hamgr.kube.objects import name_of, namespace_of
 from hamgr.kube.takers import ANNOTATION_SHARED
-from hamgr.protection.workloads import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, LABEL_PROTECT
+from hamgr.kube.workloads import LABEL_PROTECT
+from hamgr.protection.workloads import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED
 
 _STAMPS = (objects.ANNOTATION_LEADER, objects.ANNOTATION_RETRIED, objects.ANNOTATION_MOVED, objects.ANNOTATION_FENCE)
 _OF_WORKLOADS = (ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, ANNOTATION_SHARED)

@@ -27,12 +27,13 @@ from hamgr.cli.screen import fitted
 from hamgr.cli.status import fetch_checked
 from hamgr.cluster.pod_specs import source_of
 from hamgr.cluster.tree import primitives
+from hamgr.kube.workloads import format_id
 from hamgr.planner.fence_cost import describe_slow_storage
 from hamgr.planner.preview import explain_node_rules, roles_of
 from hamgr.planner.result import Wait
 from hamgr.planner.stages import plan
 from hamgr.planner.waits import explain_waits
-from hamgr.protection.workloads import format_id, parse_reference
+from hamgr.protection.workloads import parse_reference
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate, accounts

@@ -15,10 +15,7 @@ from hamgr.cluster.ties import bound_to
 from hamgr.cluster.tree import Configured, primitives, values_of
 from hamgr.clusterfile.agents import Agents, name_of
 from hamgr.kube.objects import Obj, pod_name
-from hamgr.kube.volumes import is_for_one_writer
-
-Claim = tuple[str, str]
-"""(namespace, name)"""
+from hamgr.kube.volumes import Claim, is_for_one_writer
 
 
 def refused_disks(cib: Cib, agents: Agents) -> list[str]:

@@ -11,7 +11,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.footprint import Holdings, holdings_of, holds_disk
-from hamgr.cluster.removal import running_on
+from hamgr.cluster.present import running_on
 from hamgr.cluster.templates import spec_in
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents

@@ -48,3 +48,17 @@ def unmanaged(cib: Cib, now: int) -> list[tuple[str, str]]:
     leaves = (leaf for top in present(cib, now).resources for leaf in top.leaves())
     alone = (leaf for leaf in leaves if not (leaf.managed or leaf.blocked or leaf.orphan))
     return [(base_of(leaf.id), node.name) for leaf in alone for node in leaf.running_on]
+
+
+def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:
+    """What runs on a node, as the scheduler reads its history, and by the names that histories have. now: seconds
+    since the epoch.
+
+    What is being stopped runs, and so may what has to be looked for, though the scheduler knows of neither: it would
+    wait for the answer.
+    """
+    if not (entries := history.node_state(cib, node).resources):
+        return ()
+    found = (rsc.history_id for each in present(cib, now, node).nodes if each.name == node for rsc in each.running)
+    unsure = (entry.id for entry in entries if history.is_unsure(entry))
+    return tuple(dict.fromkeys((*found, *unsure)))

@@ -10,10 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
-from hamgr.cib import history
 from hamgr.cib.model import Cib, Node, NvSet
 from hamgr.cib.scores import INFINITY
-from hamgr.cluster.present import present
 
 
 def leaving(cib: Cib, cluster_state: Iterable[str]) -> tuple[str, ...]:
@@ -37,20 +35,6 @@ def in_standby(cib: Cib, names: Collection[str]) -> Cib:
         replace(node, attributes=(*node.attributes, standby)) if node.name in names else node for node in cib.nodes
     )
     return replace(cib, nodes=tuple(nodes))
-
-
-def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:
-    """What runs on a node, as the scheduler reads its history, and by the names that histories have. now: seconds
-    since the epoch.
-
-    What is being stopped runs, and so may what has to be looked for, though the scheduler knows of neither: it would
-    wait for the answer.
-    """
-    if not (entries := history.node_state(cib, node).resources):
-        return ()
-    found = (rsc.history_id for each in present(cib, now, node).nodes if each.name == node for rsc in each.running)
-    unsure = (entry.id for entry in entries if history.is_unsure(entry))
-    return tuple(dict.fromkeys((*found, *unsure)))
 
 
 def why_kept(node: str, runs: Collection[str], *, away: bool) -> str:

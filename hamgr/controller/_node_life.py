@@ -7,7 +7,8 @@ from enum import Flag, auto
 
 from hamgr.cluster import membership
 from hamgr.cluster.membership import MembershipState
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.nodes.observations import NodeObservations
 
 
 class NodeLife(Flag):
@@ -23,12 +24,17 @@ class NodeLife(Flag):
     EXPELLED = AWAY | SICK  # it has to rejoin before it gets a pod
 
 
-def read_node_life(parts: Parts, node: str, is_alive: Callable[[str], bool] | None = None) -> NodeLife:
+def read_node_life(
+    cluster_state: ClusterState,
+    observations: NodeObservations,
+    node: str,
+    is_alive: Callable[[str], bool] | None = None,
+) -> NodeLife:
     """is_alive: the control thread's test of a fenced node. Without it, a returning node counts as fenced."""
-    state = parts.cluster_state.membership(node)
+    state = cluster_state.membership(node)
     if state not in (MembershipState.LOST, MembershipState.FENCED):
         return NodeLife.UP if state in membership.UP else NodeLife.ABSENT
-    if parts.observations.is_only_sick(node):
+    if observations.is_only_sick(node):
         return NodeLife.SICK
     if state is MembershipState.LOST:
         return NodeLife.LOST

@@ -1,26 +1,40 @@
-"""Puts together what a leader works with, each part from those before it."""
+"""Creates the leader of a session. This is the one place that connects nodes, fencing, resources and protect."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
+from hamgr.api.status import Finding
 from hamgr.cluster.state import SETS, STATE, TEMPLATES, ClusterState, WriteQueue
-from hamgr.controller.apart import BackgroundPlanner, Submit
+from hamgr.controller.apart import Submit
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.events import Event, FenceChanged, OperationEnded, StoreChanged
+from hamgr.controller.disks.disks import Disks
+from hamgr.controller.disks.timing import DiskTiming
+from hamgr.controller.engine import ResourceEngine
+from hamgr.controller.events import Event, FenceChanged, Loop, OperationEnded, StoreChanged
 from hamgr.controller.execution.local.link import ExecutorLink
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.fencing.guard import FenceGuard
+from hamgr.controller.fencing.held import HeldFences
 from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.controller.fencing.machine_facts import WatchedMachines
 from hamgr.controller.fencing.machine_starts import MachineStarts
+from hamgr.controller.leader import Leader
+from hamgr.controller.nodes.executors import Executors
 from hamgr.controller.nodes.handover_clock import HandoverClock
 from hamgr.controller.nodes.observations import NodeObservations
-from hamgr.controller.parts import Parts
+from hamgr.controller.protection._permission import Permission
+from hamgr.controller.round.background_planner import BackgroundPlanner
+from hamgr.controller.round.node_monitor import NodeMonitor
+from hamgr.controller.round.silent_nodes import SilentNodes
+from hamgr.controller.round.witnesses import Witnesses
 from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.standby.fence_survivors import list_parked_successors
+from hamgr.controller.standby.parking import Parking
 from hamgr.controller.state.announcements import Announcements
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.event_recorder import EventRecorder
@@ -29,7 +43,9 @@ from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.records import FenceRecord, Target
+from hamgr.kube.gateway import Kube
 from hamgr.kube.occupancy import Occupancy
+from hamgr.planner.placement.assembly import Assembler
 from hamgr.store.eventlog import EventLog
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
@@ -46,25 +62,39 @@ class Past:
     fences: Sequence[FenceRecord]
 
 
-def assemble(
+@dataclass(frozen=True, slots=True)
+class Assembly:
+    """The leader, and those of its helpers that the session needs too. permission: None without Kubernetes."""
+
+    leader: Leader
+    guard: FenceGuard
+    parking: Parking
+    permission: Permission | None
+
+
+def assemble_leader(
     settings: ControllerSettings,
     deps: ControllerDeps,
     leadership: Leadership,
     past: Past,
     background: Background,
-    post: Callable[[Event], None],
-    is_busy: Callable[[], bool],
-    submit: Submit,
-    wake: Callable[[], None],
-) -> Parts:
-    """Nothing of it has an effect yet. post: takes events from other threads. is_busy: as `BusyLoop.is_busy`. submit:
-    for the questions to the scheduler that decisions wait for. Raises StoreError."""
+    loop: Loop,
+    rehearsed: dict[str, tuple[Finding, ...]],
+    *,
+    submit_plan: Submit,
+    submit_question: Submit,
+) -> Assembly:
+    """Nothing of it has an effect yet. Raises StoreError.
+
+    submit_plan: runs the planner for a decision. submit_question: runs it for anything that can wait.
+    """
+    post, catalog, clock, now, cluster_name = loop.post, deps.catalog, deps.clock, deps.now, deps.executor_deps.cluster
     listeners = [*deps.listeners, background.kube_events.take, *([] if deps.alerts is None else [deps.alerts.tell])]
     writes = WriteQueue(leadership, Announcements(past.snapshots[STATE], listeners, deps.now))
     recorder = EventRecorder(writes, EventLog(deps.store, leadership, deps.store.limits.events), deps.now)
     cluster_state = ClusterState(writes)
     cluster_state.load(past.snapshots[STATE])
-    cluster = Cluster(cluster_state, settings.node, deps.now)
+    cluster = Cluster(cluster_state, settings.node, now, Assembler(settings.node).assemble)
     observations = NodeObservations(
         past.snapshots[MEMBERS],
         deps.cache,
@@ -77,14 +107,156 @@ def assemble(
         deps.notice,
         lambda: deps.store.limits.grace_s if deps.store.delay_s() else 0.0,
     )
-    peers = Peers(deps.cache, deps.executor_deps.cluster, deps.now)
+    executors, transitions = Executors(), Transitions()
+    peers = Peers(deps.cache, cluster_name, now)
+    executor = _make_executor(settings, deps, leadership, background.kube, loop, observations, peers)
+    link = ExecutorLink(
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        transitions,
+        executor,
+        deps.registry,
+        now,
+        deps.store,
+        leadership,
+        lambda *changed: post(StoreChanged(*changed)),
+    )
+    background.closing.callback(link.close)
+
+    read_occupancy = Occupancy if deps.cache is None else deps.cache.read_occupancy
+    disks = Disks(
+        cluster_name,
+        cluster,
+        cluster_state,
+        now,
+        deps.cache,
+        background.workloads,
+        lambda: background.deleted_namespaces.names,
+    )
+    timing = DiskTiming(
+        cluster,
+        cluster_state,
+        clock,
+        now,
+        deps.cache,
+        disks.list_used_claims,
+        catalog.list_claims if catalog else lambda _: (),
+    )
+    silent_nodes = SilentNodes(cluster, cluster_state, observations, recorder, clock, timing)
+    permission = Permission(settings, cluster, cluster_state, observations, rehearsed, catalog) if catalog else None
+    describe_protected = permission.describe_protected if permission else lambda _: ()
+    targets = FenceTargets(
+        cluster,
+        cluster_state,
+        observations,
+        now,
+        describe_protected,
+        partial(list_parked_successors, cluster, transitions),
+    )
+    guard = FenceGuard(
+        cluster, cluster_state, observations, silent_nodes.awaited, now, deps.store, deps.cache, disks.holding_fence
+    )
+    fences = _make_fences(
+        settings, cluster, cluster_state, observations, executors, deps, past, background, guard, targets, post
+    )
+    held_fences = HeldFences(fences, recorder)
+    node_monitor = NodeMonitor(
+        settings,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        clock,
+        fences,
+        silent_nodes,
+        Witnesses(settings, cluster, cluster_state, recorder, transitions, executor, deps.registry, peers, clock),
+        catalog,
+        loop.settled,
+    )
+    parking = Parking(
+        cluster_name,
+        cluster,
+        cluster_state,
+        observations,
+        transitions,
+        executor,
+        deps.registry,
+        read_occupancy,
+        clock,
+        fences,
+        deps.cache,
+        submit_question,
+        background.workloads.known,
+    )
+    resources = ResourceEngine(
+        settings,
+        cluster_name,
+        leadership.id,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        recorder,
+        transitions,
+        BackgroundPlanner(submit_plan, clock),
+        executor,
+        deps.registry,
+        peers,
+        deps.store.config.in_kubernetes,
+        catalog.has_workloads if catalog else bool,
+        read_occupancy,
+        link.advance,
+        loop.wake,
+        clock,
+        now,
+        fences,
+        held_fences,
+        disks,
+        timing,
+        shows_life=node_monitor.shows_life,
+        standbys=parking,
+        end_pod=background.endings.end,
+    )
+    leader = Leader(
+        settings,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        recorder,
+        catalog,
+        catalog.has_workloads if catalog else bool,
+        clock,
+        now,
+        fences,
+        held_fences,
+        targets,
+        timing,
+        node_monitor,
+        resources,
+    )
+    return Assembly(leader, guard, parking, permission)
+
+
+def _make_executor(
+    settings: ControllerSettings,
+    deps: ControllerDeps,
+    leadership: Leadership,
+    kube: Kube | None,
+    loop: Loop,
+    observations: NodeObservations,
+    peers: Peers,
+) -> Executor:
+    post = loop.post
     deps.registry.begin_term()
-    executor = Executor(
+    return Executor(
         deps.registry,
         lambda result: post(OperationEnded(result)),
         replace(
             deps.executor_deps,
-            kube=background.kube,
+            kube=kube,
             host=observations.host,
             peers=peers.of,
             orders=peers.orders_for,
@@ -96,36 +268,16 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
-        may_begin=lambda: not is_busy(),
+        may_begin=lambda: not loop.is_busy(),
     )
-    parts = Parts(
-        settings=settings,
-        leader_id=leadership.id,
-        cluster_name=deps.executor_deps.cluster,
-        cluster_state=cluster_state,
-        cluster=cluster,
-        transitions=Transitions(),
-        planner=BackgroundPlanner(submit, deps.clock),
-        observations=observations,
-        executor=executor,
-        peers=peers,
-        recorder=recorder,
-        agents=deps.registry,
-        clock=deps.clock,
-        now=deps.now,
-        wake=wake,
-        store_delay_s=deps.store.delay_s,
-        catalog=deps.catalog,
-        read_occupancy=Occupancy if deps.cache is None else deps.cache.read_occupancy,
-        is_light=deps.store.config.in_kubernetes,
-    )
-    link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
-    background.closing.callback(link.close)
-    return replace(parts, sync_executors=link.advance)
 
 
-def make_fences(
-    parts: Parts,
+def _make_fences(
+    settings: ControllerSettings,
+    cluster: Cluster,
+    cluster_state: ClusterState,
+    observations: NodeObservations,
+    executors: Executors,
     deps: ControllerDeps,
     past: Past,
     background: Background,
@@ -134,13 +286,17 @@ def make_fences(
     post: Callable[[Event], None],
 ) -> Fences:
     """The fences of a session, those among them that earlier leaders have begun."""
-    observations, records = parts.observations, past.records
-    power_fence, starts = parts.settings.power_fence, MachineStarts(deps.clock)
-    machines = None if power_fence is None or deps.cache is None else WatchedMachines(parts, deps.cache, starts)
+    records = past.records
+    power_fence, starts = settings.power_fence, MachineStarts(deps.clock)
+    machines = (
+        None
+        if power_fence is None or deps.cache is None
+        else WatchedMachines(settings, cluster_state, observations, deps.cache, starts)
+    )
 
     def describe(node: str) -> Target:
         machine = machines.find_machine(node) if machines else ""
-        return replace(add_local_resources(parts, targets.node(node)), machine=machine)
+        return replace(add_local_resources(cluster, observations, executors, targets.node(node)), machine=machine)
 
     return Fences(
         lambda config: deps.fencer(

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from hamgr.controller.stamping import Stamped
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.records import FenceRecord
-from hamgr.kube.objects import Kind, Obj
+from hamgr.kube.objects import (
+    Kind,
+    Obj,
+)
 from hamgr.store.values import Change
 
 
@@ -65,3 +68,14 @@ class SourceJudged:
 
 
 Event = SourceJudged | LateRequestsVoid | Vacancy | StoreChanged | KubeChanged | OperationEnded | FenceChanged
+
+
+@dataclass(frozen=True, slots=True)
+class Loop:
+    """What a session has of the control loop. post: takes events from other threads; wake: has a round made without
+    one. is_busy: as `BusyLoop.is_busy`. settled: as in `Leader`."""
+
+    post: Callable[[Event], None]
+    wake: Callable[[], None]
+    is_busy: Callable[[], bool]
+    settled: Callable[[], bool]

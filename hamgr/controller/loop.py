@@ -16,11 +16,11 @@ import structlog
 
 from hamgr.controller.busy import BusyLoop
 from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.events import Event, KubeChanged, Vacancy
+from hamgr.controller.events import Event, KubeChanged, Loop, Vacancy
 from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.nodes.leader_choice import has_freer, has_idle_executor
 from hamgr.controller.restore import RestoreCheck
-from hamgr.controller.session import LeaderSession, Loop
+from hamgr.controller.session import LeaderSession
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.takeover import Takeover
 from hamgr.fencer.history import EtcdRecords

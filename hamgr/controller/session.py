@@ -4,8 +4,7 @@ recorded; once it is closed nothing of it acts any more.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 import structlog
@@ -15,33 +14,30 @@ from hamgr.cib.model import Footprint
 from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
+from hamgr.cluster.isolation import find_isolated
 from hamgr.cluster.state import STATE, TEMPLATES
 from hamgr.clusterfile.build.alerts import built_alert
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.controller.apart import Apart
-from hamgr.controller.assembly import Past, assemble, make_fences
+from hamgr.controller.assembly import Past, assemble_leader
 from hamgr.controller.background import Background
 from hamgr.controller.configuration.given_back import GivenBack
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.care import DiskCare
-from hamgr.controller.disks.disks import Disks
 from hamgr.controller.events import (
     Event,
     FenceChanged,
     KubeChanged,
     LateRequestsVoid,
+    Loop,
     OperationEnded,
     SourceJudged,
     StoreChanged,
     Vacancy,
 )
 from hamgr.controller.execution.waiting import AWAITED
-from hamgr.controller.fencing.describe import FenceTargets
-from hamgr.controller.fencing.guard import FenceGuard
-from hamgr.controller.leader import Leader
 from hamgr.controller.protection import pod_dials
 from hamgr.controller.protection.diskless import SILENCE_S
-from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -49,7 +45,6 @@ from hamgr.controller.set_guard.watch import SetWatch
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.signals.generation import GenerationCopy
 from hamgr.controller.stamping import Stamped
-from hamgr.controller.standby.parking import Parking
 from hamgr.controller.status import maintenance_reminder, protection_alerts, store_alerts
 from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.controller.status.checkup import Checkup
@@ -94,17 +89,6 @@ _AUDIT_AT_MOST_EVERY_S = 0.2
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
-class Loop:
-    """What a session has of the control loop. post: takes events from other threads; wake: has a round made without
-    one. is_busy: as `BusyLoop.is_busy`. settled: as in `Leader`."""
-
-    post: Callable[[Event], None]
-    wake: Callable[[], None]
-    is_busy: Callable[[], bool]
-    settled: Callable[[], bool]
-
-
 class LeaderSession:
     """What exists only while we lead. Used by the control thread alone."""
 
@@ -136,54 +120,129 @@ class LeaderSession:
         self._post = post
         self._background = Background(
             *(settings, deps, leadership, lambda stamped: post(LateRequestsVoid(stamped))),
-            claims=lambda resources: disks.claims(resources),
+            claims=lambda names: self._resources.disks.claims(names),
             on_source=lambda text, applied: post(SourceJudged(text, applied)),
             generations=generations,
         )
         self._wake = loop.wake
         self._scheduler = Apart("scheduler", loop.wake, _ANSWER_S)
-        self._parts = parts = assemble(
+        self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
+        self._settings = settings
+        self._cluster_name = deps.executor_deps.cluster
+        background, rehearsed = self._background, dict[str, tuple[Finding, ...]]()
+        assembly = assemble_leader(
             settings,
             deps,
             leadership,
             self._past,
-            self._background,
-            post,
-            loop.is_busy,
-            self._scheduler.submit,
-            loop.wake,
+            background,
+            loop,
+            rehearsed,
+            submit_plan=self._scheduler.submit,
+            submit_question=self._questions.submit,
         )
-        self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
-        workloads, kube, submit = self._background.workloads, self._background.kube, self._background.inquiries.submit
-        deleted = self._background.deleted_namespaces
-        targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads, lambda: deleted.names)
-        self._guard = guard = FenceGuard(parts, store, deps.cache, disks.holding_fence)
-        fences = make_fences(parts, deps, self._past, self._background, guard, targets, post)
-        self._parking = Parking(parts, fences, deps.cache, self._questions.submit, workloads.known)
-        self._given_back = GivenBack(parts, deps.cache, store, leadership)
-        self._disk_care = DiskCare(parts, disks, deps.cache, workloads)
-        self._leader = Leader(
-            *(parts, fences, targets, disks),
-            settled=loop.settled,
-            standbys=self._parking,
-            end_pod=self._background.endings.end,
+        leader, workloads, kube = assembly.leader, background.workloads, background.kube
+        self._leader = leader
+        self._resources = resources = leader.resources
+        self._cluster = leader.cluster
+        self._cluster_state = leader.cluster_state
+        self._recorder = leader.recorder
+        self._guard = assembly.guard
+        self._parking = assembly.parking
+        self._given_back = GivenBack(
+            settings, leader.cluster, leader.cluster_state, leader.recorder, deps.cache, store, leadership
         )
-        reached = StoredRecord(store, leadership, pod_dials.KEY)
-        self._protection = (
-            Protection(parts, self._leader, deps.catalog, self._background, reached) if deps.catalog else None
+        self._disk_care = DiskCare(
+            settings,
+            self._cluster_name,
+            leader.cluster,
+            leader.cluster_state,
+            leader.recorder,
+            resources.transitions,
+            resources.executor,
+            deps.clock,
+            resources.disks,
+            deps.cache,
+            workloads,
         )
+        self._protection: Protection | None = None
+        if assembly.permission is not None and kube is not None:
+            self._protection = Protection(
+                settings,
+                leader.cluster,
+                leader.cluster_state,
+                leader.observations,
+                leader.recorder,
+                rehearsed,
+                assembly.permission.catalog.has_workloads,
+                deps.store.delay_s,
+                loop.wake,
+                deps.clock,
+                deps.now,
+                leader.fences,
+                leader.fence_orders.fence_node,
+                leader.node_monitor,
+                assembly.permission,
+                kube,
+                background.images,
+                background.inquiries.submit,
+                background.kube_events.tell,
+                StoredRecord(store, leadership, pod_dials.KEY),
+            )
+            background.chores += self._protection.chores
         self._has_file = False  # whether etcd has had a cluster file, readable or not
-        self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
-        self._checkup = Checkup(parts, deps, self._background, leadership)
-        self._sets = SetWatch(parts, deps, self._background)
+        self._activity = ActivityPublisher(
+            leadership.id,
+            leader.cluster,
+            leader.cluster_state,
+            resources.transitions,
+            deps.clock,
+            leadership,
+            self._resources.observe,
+        )
+        self._checkup = Checkup(
+            settings,
+            leader.cluster,
+            leader.cluster_state,
+            leader.observations,
+            leader.recorder,
+            resources.executor,
+            resources.agents,
+            rehearsed,
+            leader.device_reports.tested,
+            leader.node_monitor.silent_nodes.awaited,
+            loop.wake,
+            deps.clock,
+            deps,
+            self._background,
+            leadership,
+        )
+        self._sets = SetWatch(
+            self._cluster_name, leader.cluster, loop.wake, deps.clock, store, kube, deps.cache, workloads
+        )
+        background.chores += [self._sets.guard] if self._sets.guard else []
         self._reporter = Reporter(
-            *(parts, self._leader, leadership, deps.cache, self._parking.wanted),
+            settings,
+            deps.store.delay_s,
+            deps.clock,
+            deps.now,
+            leader,
+            leadership,
+            deps.cache,
+            self._parking.wanted,
             submit=self._reports.submit,
-            outlook=Outlook(parts, self._questions.submit),
+            outlook=Outlook(
+                leader.cluster,
+                leader.cluster_state,
+                resources.transitions,
+                deps.clock,
+                deps.now,
+                self._questions.submit,
+            ),
             others=self._troubles_elsewhere,
             notices=lambda: (
                 *(notice for chore in self._background.chores for notice in chore.notices),
-                *disks.timing.list_notices(),
+                *leader.timing.list_notices(),
             ),
             not_parked=self._parking.refusals,
             extend=self._protection.prepare_status if self._protection else None,
@@ -209,11 +268,41 @@ class LeaderSession:
         self._reset_orders: ResetOrders | None = None
         self._session_orders: SessionOrders | None = None
         if settings.reset_connections and kube is not None and deps.cache is not None:
-            self._reset_orders = ResetOrders(kube, deps.cache, parts)
-            self._session_orders = SessionOrders(kube, deps.cache, parts, SILENCE_S)
+            abandoned = self._protection.diskless.abandoned if self._protection else []
+            self._reset_orders = ResetOrders(
+                kube,
+                deps.cache,
+                settings,
+                self._cluster_name,
+                leader.recorder,
+                abandoned,
+                lambda: find_isolated(leader.cluster_state.records),
+                loop.wake,
+                deps.now,
+            )
+            self._session_orders = SessionOrders(
+                kube,
+                deps.cache,
+                settings,
+                self._cluster_name,
+                leader.cluster,
+                leader.cluster_state,
+                leader.recorder,
+                deps.catalog,
+                leader.node_monitor.silent_nodes.awaited,
+                abandoned,
+                loop.wake,
+                deps.clock,
+                deps.now,
+                SILENCE_S,
+            )
             self._background.chores.extend((self._reset_orders, self._session_orders))
         handlers = RequestHandlers(
-            parts,
+            settings,
+            self._cluster_name,
+            deps.catalog,
+            deps.clock,
+            deps.now,
             self._leader,
             kube,
             deps.cache,
@@ -222,11 +311,12 @@ class LeaderSession:
             lambda: self._reporter.lags() or self._checkup.is_pending,
             self._checkup,
             deps.alerts,
+            self._protection,
         )
         self._requests = RequestAnswers(
             RequestQueue(store, leadership),
             handlers,
-            submit,
+            background.inquiries.submit,
             self._record,
             self._refresh_configuration,
             self._reporter.expedite,
@@ -246,19 +336,19 @@ class LeaderSession:
         node, snapshots = self._leadership.node, self._past.snapshots
         deposed = snapshots[DEPOSED].value(DEPOSED)  # a restored store has that key too, without a node
         how = " after a silent leader was deposed" if isinstance(deposed, dict) and deposed.get("node") else ""
-        self._parts.recorder.emit("leader", f"{node} leads{how}", node=node)
+        self._recorder.emit("leader", f"{node} leads{how}", node=node)
         self._tell_unusable_keys()
-        self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)
+        self._cluster_state.set_config_owner(self._settings.config_map)
         self._leadership.keep()
         self._configure(snapshots[CONFIG])
-        if self._parts.cluster.file is None and self._deps.alerts is not None:
-            self._deps.alerts.configure(map(built_alert, self._parts.settings.presets.section.alerts))
+        if self._cluster.file is None and self._deps.alerts is not None:
+            self._deps.alerts.configure(map(built_alert, self._settings.presets.section.alerts))
         self._follow_protected()
         self._leadership.keep()
-        disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
+        disks = () if self._cluster.configuration is None else all_claims(self._cluster.cib())
         fenced = [disk for record in self.fences_under_way for each in record.protected for disk in each.disks]
         pods = [pod.uid for record in self.fences_under_way for pod in record.pods if pod.workload]
-        self._background.begin(self._parts.cluster.namespaces, (*disks, *fenced), pods)
+        self._background.begin(self._cluster.namespaces, (*disks, *fenced), pods)
         self._requests.note(snapshots[REQUESTS])
         for key, value in snapshots[TEMPLATES].values.items():
             self._disk_care.note_template_history(key.removeprefix(TEMPLATES), value)
@@ -269,8 +359,8 @@ class LeaderSession:
     def say_why_it_ends(self, why: str, *, is_routine: bool = False) -> None:
         """Leave behind why this session ends, for whoever asks while nobody leads. Raises Deposed."""
         node, level = self._leadership.node, "info" if is_routine else "warning"
-        self._parts.recorder.emit("handing_over", f"{node} is no longer the leader: {why}", level=level, node=node)
-        self._parts.cluster_state.flush()
+        self._recorder.emit("handing_over", f"{node} is no longer the leader: {why}", level=level, node=node)
+        self._cluster_state.flush()
 
     def close(self) -> None:
         """End everything: first what has effects; a watch may have to wait for etcd before it ends."""
@@ -279,14 +369,14 @@ class LeaderSession:
         self._scheduler.close()
         self._questions.close()
         self._reports.close()
-        self._parts.executor.close(_CLOSE_S)
+        self._resources.executor.close(_CLOSE_S)
         for watch in self._watches:
             watch.stop()
 
     def _record(self) -> bool:
         """Write what has changed, in the middle of a round; False: etcd has not taken it. Raises Deposed."""
         self._leadership.keep()
-        return self._parts.cluster_state.flush()
+        return self._cluster_state.flush()
 
     def _troubles_elsewhere(self) -> Iterator[Finding]:
         """What others find who work beside the leader."""
@@ -294,9 +384,9 @@ class LeaderSession:
             yield Finding("config-map", f"{why}. The previous cluster file stays in effect")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
-        for problem in chain(*self._parts.settings.presets.problems.values()):
+        for problem in chain(*self._settings.presets.problems.values()):
             yield Finding("preset-invalid", f"a Helm value (or hamgrd's presets.yaml) is invalid: {problem}")
-        yield from self._leader.isolations.list_findings()
+        yield from self._resources.isolations.list_findings()
         yield from self._guard.report_limit(self._leader.fences.records)
         for chore in self._background.chores:
             yield from chore.findings
@@ -308,14 +398,14 @@ class LeaderSession:
         store = self._deps.store
         malformed = (key for read in self._past.snapshots.values() for key in read.malformed)
         unusable = dict.fromkeys(malformed, "not valid JSON")
-        for key, why in (unusable | self._parts.cluster_state.unusable | self._past.records.unusable).items():
+        for key, why in (unusable | self._cluster_state.unusable | self._past.records.unusable).items():
             text = (
                 f"the key {store.full_key(key)} in etcd cannot be used and counts as absent: {why}; inspect it, then "
                 f"delete it: `etcdctl del {store.full_key(key)}`"
             )
             if store.config.in_kubernetes:
                 text = f"the key {store.full_key(key)} cannot be used and counts as absent: {why}"
-            self._parts.recorder.emit("key_unusable", text[:1000], level="error", key=key[:200])
+            self._recorder.emit("key_unusable", text[:1000], level="error", key=key[:200])
             self._reporter.unusable.append(text[:1000])
 
     # --- a round -----------------------------------------------------------------------------------------------------
@@ -333,12 +423,12 @@ class LeaderSession:
     @property
     def manages_nothing(self) -> bool:
         """Whether this version cannot read the cluster file, and has read none before."""
-        return bool(self._reporter.trouble) and self._parts.cluster.configuration is None
+        return bool(self._reporter.trouble) and self._cluster.configuration is None
 
     @property
     def idle(self) -> bool:
         """Nothing is under way, and nothing has to be decided."""
-        decided = self._parts.transitions.idle and self._requests.idle and not self._leader.has_put_off
+        decided = self._resources.transitions.idle and self._requests.idle and not self._leader.has_put_off
         return self._background.stamping.done and decided and not self.fences_under_way
 
     @property
@@ -352,13 +442,13 @@ class LeaderSession:
         """Idle, no start waits, and all other nodes are heard: nothing that is urgent is found by the clock alone."""
         unheard = {
             self._leadership.node,
-            *list_watched_only(self._parts.cluster_state.records),
+            *list_watched_only(self._cluster_state.records),
         }  # Leases are slow anyway
-        others = (node for node in self._parts.cluster.nodes if node not in unheard)
+        others = (node for node in self._cluster.nodes if node not in unheard)
         return (
             self.idle
-            and not self._leader.waiting.list_reasons()
-            and all(map(self._parts.observations.is_heard, others))
+            and not self._resources.waiting.list_reasons()
+            and all(map(self._leader.observations.is_heard, others))
         )
 
     def is_concerned(self, obj: Obj) -> bool:
@@ -370,9 +460,8 @@ class LeaderSession:
 
         However many there are, and however long each takes, the leadership is renewed in between.
         """
-        planner = self._parts.planner
         self._honor_releases()
-        was_deciding = planner.awaited or self._leader.has_put_off
+        was_deciding = self._resources.is_planning or self._leader.has_put_off
         for event in events:
             self._take(event)
             self._leadership.keep()
@@ -386,9 +475,9 @@ class LeaderSession:
             self._look_before_starts()
             self._leadership.keep()
             self._leader.advance()
-        elif self._parts.cluster.configuration is not None:
+        elif self._cluster.configuration is not None:
             self._leader.node_monitor.ask_witnesses()
-        self._has_decided = was_deciding and not planner.awaited
+        self._has_decided = was_deciding and not self._resources.is_planning
         if self._has_decided:
             self._stirred = True
             self._wake()  # for what was put off
@@ -396,34 +485,34 @@ class LeaderSession:
     def _honor_releases(self) -> None:
         if self._given_back.have_marks_changed():
             self._configure(self._deps.store.read(CONFIG))
-            self._parts.transitions.note_configuration()
+            self._resources.transitions.note_configuration()
         if self._background.stamping.done:
             self._given_back.save(self._background.kube, self._background.inquiries.submit)
 
     def _tend_chores(self) -> None:
-        lost = sorted(self._leader.list_fenced_nodes())
+        lost = sorted(self._leader.node_monitor.list_fenced_nodes())
         if (lease := self._background.attacher_lease) is not None:
             lease.note_lost(lost)
             lost = [node for node in lost if not lease.is_release_ahead(node)]
         self._background.attachers.note_lost(lost)
         if self._reset_orders is not None and self._session_orders is not None:
-            dead = list_dead_nodes(self._parts, self._leader)
+            dead = self._leader.node_monitor.list_dead_nodes()
             self._reset_orders.advance(self._leader.fences.records, dead)
             self._session_orders.advance(dead)
         for chore in self._background.chores:
             while chore.news:
-                self._parts.recorder.emit(*chore.news.popleft(), level="warning")
+                self._recorder.emit(*chore.news.popleft(), level="warning")
 
     def let_actions_begin(self) -> None:
         """Those that have waited for a busy loop."""
-        self._parts.executor.go_on()
+        self._resources.executor.go_on()
 
     def do_courtesies(self, *, news: bool) -> None:
         """Parking and the status: what goes wrong there must not cost the leadership, which the next would lose too.
 
         news: whether anything has happened in this round.
         """
-        news = self._sets.take_news() or news or self._has_decided or bool(self._parts.transitions.all)
+        news = self._sets.take_news() or news or self._has_decided or bool(self._resources.transitions.all)
         for_resources = (
             self._parking.clear_the_way,
             self._parking.warm_up,
@@ -452,15 +541,14 @@ class LeaderSession:
 
     def _follow_protected(self) -> None:
         """Protected workloads need no cluster file: without one, the default file is in force."""
-        parts = self._parts
         if self._protection is None or not self._protection.is_needed:
             return
         self._namespaces |= self._protection.namespaces
-        is_lost = bool(parts.cluster_state.homes)  # the default file would stop the resources of a deleted one
-        if parts.cluster.file is None and not self._has_file and not is_lost:
-            text, agents = make_default_text(parts.cluster_name), self._deps.registry.specs()
+        is_lost = bool(self._cluster_state.homes)  # the default file would stop the resources of a deleted one
+        if self._cluster.file is None and not self._has_file and not is_lost:
+            text, agents = make_default_text(self._cluster_name), self._deps.registry.specs()
             self._put_in_force(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
-            parts.transitions.reschedule("a workload is protected")
+            self._resources.transitions.reschedule("a workload is protected")
 
     def _advance_protection(self) -> None:
         if self._protection is not None and self._background.stamping.done and self._protection.advance():
@@ -469,7 +557,7 @@ class LeaderSession:
 
     def _pull_images(self) -> None:
         """Not during a failover: a kubelet pulls one image at a time, as a rule."""
-        if self.idle and self._parts.cluster.configuration is not None:
+        if self.idle and self._cluster.configuration is not None:
             self._background.images.look(self._parking.pods_to_pull_for)
 
     def _look_before_starts(self) -> None:
@@ -487,13 +575,13 @@ class LeaderSession:
         now, changes = self._deps.clock(), cache.changes(POD)
         try:
             since = now - self._audited_at
-            every_s = _AUDIT_S if self._stirred or self._leader.auditor.has_suspects else _AUDIT_WHEN_CALM_S
+            every_s = _AUDIT_S if self._stirred or self._resources.auditor.has_suspects else _AUDIT_WHEN_CALM_S
             if since >= every_s or (changes != self._audited and since >= _AUDIT_AT_MOST_EVERY_S):
                 self._audited_at, self._audited, self._stirred = now, changes, False
                 self._namespaces |= {
-                    op.params.get(self._footprint_of(op).namespace, "") for op in self._parts.executor.recurring()
+                    op.params.get(self._footprint_of(op).namespace, "") for op in self._resources.executor.recurring()
                 }
-                self._leader.audit(cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}))
+                self._resources.audit(cache.list(POD, labels={LABEL_CLUSTER: self._cluster_name}))
         except StoreError:
             raise
         except Exception:  # one odd pod must not cost the leadership
@@ -517,13 +605,13 @@ class LeaderSession:
             case LateRequestsVoid(stamped):
                 self._took_over(stamped)
             case SourceJudged(text, applied):
-                self._parts.recorder.emit("configuration", text, level="info" if applied else "warning")
+                self._recorder.emit("configuration", text, level="info" if applied else "warning")
             case Vacancy():
                 pass
 
     def _took_over(self, stamped: Stamped) -> None:
         """Late requests are void: tell what that took, and what could not be done for it."""
-        recorder = self._parts.recorder
+        recorder = self._recorder
         for why in stamped.refused:
             recorder.emit("not_stamped", f"requests of a past leader may still take effect: {why}", level="error")
         text = (
@@ -533,10 +621,10 @@ class LeaderSession:
         recorder.emit("took_over", text, objects=stamped.objects)
 
     def _store_changed(self, changes: Sequence[Change]) -> None:
-        self._parts.observations.note(changes)
+        self._leader.observations.note(changes)
         for change in changes:
             if change.key.startswith(HOSTS):  # something is wrong with that machine, or no more
-                self._parts.executor.poke_node(change.key.removeprefix(HOSTS))
+                self._resources.executor.poke_node(change.key.removeprefix(HOSTS))
             elif change.key.startswith(TEMPLATES):
                 value = None if change.entry is None else change.entry.value
                 self._disk_care.note_template_history(change.key.removeprefix(TEMPLATES), value)
@@ -550,7 +638,7 @@ class LeaderSession:
         snapshot = self._deps.store.read(CONFIG)
         if (entry := snapshot.entries.get(CONFIG)) is not None and entry.mod_revision != self._config_revision:
             self._configure(snapshot)
-            self._parts.transitions.note_configuration()
+            self._resources.transitions.note_configuration()
             self._reporter.expedite()
 
     def _configure(self, snapshot: Snapshot) -> None:
@@ -575,27 +663,27 @@ class LeaderSession:
         self._reporter.applied(applied)
         self._background.copier.wake()
         self._put_in_force(file)
-        self._namespaces |= self._parts.cluster.namespaces
+        self._namespaces |= self._cluster.namespaces
 
     def _put_in_force(self, file: ClusterFile) -> None:
-        file = file.with_presets(self._parts.settings.presets)
+        file = file.with_presets(self._settings.presets)
         self._leader.configure(file)
         if self._deps.alerts is not None:
             self._deps.alerts.configure(file.to_live_cib().alerts)
 
     def _kube_changed(self, event: KubeChanged) -> None:
         """A watch has seen something: let the monitors of what it concerns look at once."""
-        executor = self._parts.executor
+        executor = self._resources.executor
         if event.kind is POD:
             if resource := instance_of(event.obj) or ("" if event.old is None else instance_of(event.old)):
-                for name in self._parts.cluster.companions(resource):
+                for name in self._cluster.companions(resource):
                     executor.poke(name)
             return
         if event.kind is VOLUME_ATTACHMENT:
-            self._leader.disks.timing.note_change(event.change, event.obj, event.old)
+            self._leader.timing.note_change(event.change, event.obj, event.old)
         if event.kind in AWAITED:
-            self._leader.waiting.wake()
-        agents = self._parts.cluster.agents  # the object names no resource
+            self._resources.waiting.wake()
+        agents = self._cluster.agents  # the object names no resource
         watching = {name for name, spec in agents.items() if event.kind.name in spec.capabilities.watches}
         monitors = (op for op in executor.recurring() if op.agent in watching)
         for resource in {op.resource for op in monitors if self._may_concern(event.kind, event.obj, op)}:
@@ -614,7 +702,7 @@ class LeaderSession:
         return not owner or bool(monitor.params.get(parameter, owner) == owner)
 
     def _footprint_of(self, op: Op) -> Footprint:
-        return footprint_of(self._parts.cluster.agents, op.agent)
+        return footprint_of(self._cluster.agents, op.agent)
 
     def _on_store(self, changes: Sequence[Change], revision: int) -> None:
         self._post(StoreChanged(changes, revision))

@@ -8,10 +8,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from hamgr.cib.model import Cib, Primitive
-from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import Source
-from hamgr.cluster.tree import Configured, attributes_of, primitives
+from hamgr.cluster.tree import Configured, primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.doctor.etcd_places import Place, place_members
 from hamgr.doctor.subject import Subject, describe_protected, describe_resources
@@ -23,7 +22,6 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import BUDGET, CSI_DRIVER, NODE, PV, Obj, name_of
 from hamgr.kube.rights import Right, find_missing, list_failover_rights
-from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability
 from hamgr.protection.workloads import Workload, list_placements
 from hamgr.store.config import StoreConfig
@@ -138,21 +136,3 @@ class Facts(DaemonFacts):
         found = self.judge.forecast.place(*question)
         is_enough = len(found.fitting) > (subject.needs_node and not subject.node)
         return (found, False) if is_enough else (self.judge.forecast.place(*question, taints=False), True)
-
-
-def make_judge(
-    cache: Cache,
-    file: ClusterFile,
-    cib: Cib,
-    catalog: Catalog | None = None,
-    power_fence: Mapping[str, str] | None = None,
-) -> Fenceability:
-    """Return the judge for a cluster file, which need not be applied."""
-    nodes = {node.name: attributes_of(node) for node in cib.nodes}
-    return Fenceability(
-        cache,
-        fencing_config(file.fencing, nodes, power_fence=power_fence)[0],
-        tuple(nodes),
-        admits_any_node=file.admits_any_node,
-        list_claim_users=catalog.list_claim_users if catalog else list,
-    )

@@ -25,7 +25,7 @@ from hamgr.doctor.checks import (
     is_refusal,
     run_checks,
 )
-from hamgr.doctor.facts import Facts, Survey, make_judge
+from hamgr.doctor.facts import Facts, Survey
 from hamgr.doctor.next_pod import NOT_REHEARSED, SECRETS_UNSEEN
 from hamgr.doctor.protected import list_disk_users
 from hamgr.doctor.rehearsal import Rehearsal
@@ -41,6 +41,7 @@ from hamgr.kube.platform_pods import KNOWN
 from hamgr.kube.unfit_nodes import UNFIT_LABELS
 from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.catalog import Catalog
+from hamgr.protection.fenceability import make_judge
 from hamgr.store.config import StoreConfig
 
 OLDEST_KUBERNETES = (1, 30)

@@ -29,10 +29,10 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer, volumes_as_used
-from hamgr.kube.workloads import is_adopted
+from hamgr.kube.workloads import LABEL_PROTECT, format_id, is_adopted
 from hamgr.protection.advice import advise
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.workloads import LABEL_PROTECT, Workload, format_id, group_pods
+from hamgr.protection.workloads import Workload, group_pods
 
 MOST_WORKLOADS, MOST_NODES = 1000, 500
 

@@ -36,6 +36,9 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 
+Claim = tuple[str, str]
+"""A claim's namespace and name."""
+
 OF_ONE_POD = frozenset({"emptyDir", "configMap", "secret", "projected", "downwardAPI", "ephemeral", "gitRepo", "image"})
 """Kinds of volumes that live and die with one pod, or that no pod writes."""
 

@@ -6,7 +6,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from hamgr.kube.objects import ADOPTED_GATE as ADOPTED_GATE
-from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET, Kind, Obj, controller_of, labels_of, listed_in
+from hamgr.kube.objects import (
+    DEPLOYMENT,
+    PVC,
+    STATEFUL_SET,
+    Kind,
+    Obj,
+    controller_of,
+    labels_of,
+    listed_in,
+)
 
 WORKLOAD_KINDS = (DEPLOYMENT, STATEFUL_SET)
 
@@ -26,3 +35,12 @@ def has_gate(pod: Mapping[str, Any]) -> bool:
 
 def is_adopted(workload: Mapping[str, Any]) -> bool:
     return has_gate((workload.get("spec") or {}).get("template") or {})
+
+
+LABEL_PROTECT = "hamgr.io/protect"
+PROTECTED = {LABEL_PROTECT: "true"}
+WORDS = {DEPLOYMENT: "deployment", STATEFUL_SET: "statefulset", PVC: "pvc"}
+
+
+def format_id(namespace: str, kind: Kind, name: str) -> str:
+    return f"{namespace}/{WORDS[kind]}/{name}"

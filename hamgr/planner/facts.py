@@ -6,30 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from hamgr.cluster.claims import Claim
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.kube.affinity import copy_node_rules
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.nodes import drivers_of, get_restrictions
 from hamgr.kube.objects import Obj, listed_in, name_of
-from hamgr.kube.volumes import access_modes, claims_among
-
-
-@dataclass(frozen=True, slots=True)
-class NodeFacts:
-    restrictions: Mapping[str, Any] | None = None  # cordon and taints, as in a Node's spec; None: no Node object
-    drivers: frozenset[str] = frozenset()
-    kubelet_failed: bool = False
-    local_agents: frozenset[str] = frozenset()
-    executor_problem: str = ""
-    labels: Mapping[str, str] = field(default_factory=dict)
-
-    @classmethod
-    def of(cls, node: Mapping[str, Any] | None) -> NodeFacts:
-        if node is None:
-            return cls()
-        return cls(
-            get_restrictions(node), frozenset(drivers_of(node)), labels=node.get("metadata", {}).get("labels") or {}
-        )
+from hamgr.kube.volumes import Claim, access_modes, claims_among
 
 
 @dataclass(frozen=True, slots=True)

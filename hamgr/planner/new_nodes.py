@@ -10,10 +10,11 @@ from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import Source, claims_used, pod_spec, source_of
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.objects import Obj, listed_in
 from hamgr.kube.taints import explain_cordon, explain_untolerated
-from hamgr.planner.facts import ClaimFacts, Facts, NodeFacts
+from hamgr.planner.facts import ClaimFacts, Facts
 
 
 @dataclass(frozen=True, slots=True)

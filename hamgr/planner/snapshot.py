@@ -15,6 +15,7 @@ from hamgr.cluster.storage_times import DiskTimes
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.controller.state.cluster import Cluster
 from hamgr.planner.facts import Facts
 from hamgr.planner.node_set import Inventory, select_nodes
 from hamgr.scheduler.transition import GraphAction
@@ -116,3 +117,8 @@ class Snapshot:
             elif not records.is_up(state.name):
                 memberships[state.name] = MembershipState.MEMBER
         return replace(self, records=replace(records, memberships=memberships))
+
+
+def take_snapshot(cluster: Cluster, activity: Activity) -> Snapshot:
+    now = int(cluster.time().timestamp())
+    return Snapshot(cluster.configured, cluster.agents, cluster.records, activity, cluster.leader, now)

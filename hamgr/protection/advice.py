@@ -15,7 +15,7 @@ from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Obj, listed_in, name_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.volumes import written_claims
-from hamgr.kube.workloads import find_parent
+from hamgr.kube.workloads import WORDS, find_parent
 from hamgr.protection.known_images import identify_image
 from hamgr.protection.servers import count_restarts
 from hamgr.protection.start_probes import (
@@ -26,7 +26,7 @@ from hamgr.protection.start_probes import (
     extend_start,
     measure_start_limit,
 )
-from hamgr.protection.workloads import WORDS, Workload
+from hamgr.protection.workloads import Workload
 from hamgr.protection.write_probe import list_old_files, remove_write_step
 
 OLD_WRITE_PROBE, PROBE_ENDS_START, WRITE_PROBE = "old-write-probe", "probe-ends-start", "no-write-probe"

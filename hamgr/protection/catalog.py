@@ -30,9 +30,10 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.platform_pods import select_platform_pods
-from hamgr.kube.volumes import claims_of, written_claims
-from hamgr.kube.workloads import WORKLOAD_KINDS
-from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, group_pods, list_placements
+from hamgr.kube.pods import node_of
+from hamgr.kube.volumes import Claim, claims_of, written_claims
+from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
+from hamgr.protection.workloads import Placement, Workload, group_pods, list_placements
 
 _PROBE_S = 3600.0  # the main cache already tells whether the API server answers
 _FEW = 50
@@ -149,6 +150,16 @@ class Catalog:
 
     def list_placements(self, node: str = "") -> list[Placement]:
         return self._read().by_node.get(node, [])
+
+    def list_claims(self, node: str = "") -> list[list[Claim]]:
+        """Return the claims of each placement."""
+        return [[(each.namespace, claim) for claim in each.claims] for each in self.list_placements(node)]
+
+    def has_workloads(self) -> bool:
+        return bool(self.list_workloads())
+
+    def has_pod_on(self, node: str) -> bool:
+        return bool(self.list_placements(node)) or node in map(node_of, self.list_diskless_pods(with_dns=False))
 
     def list_placements_of(self, workload: str) -> list[Placement]:
         """A placement that several workloads share is listed only for the first."""

@@ -11,6 +11,10 @@ from operator import or_
 from hamgr.api.codes import KEEP_POD, UNTIL_NOT_READY
 from hamgr.api.status import Finding
 from hamgr.api.verdict import judge
+from hamgr.cib.model import Cib
+from hamgr.cluster.fence_levels import fencing_config
+from hamgr.cluster.tree import attributes_of
+from hamgr.clusterfile.load import ClusterFile
 from hamgr.fencer import provable
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.reasons import Reason, reason
@@ -45,6 +49,7 @@ from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness
 from hamgr.kube.takers import ClaimWriters, Contest, has_started
 from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
 from hamgr.kube.workloads import is_adopted
+from hamgr.protection.catalog import Catalog
 from hamgr.protection.replacement import report_contest, report_destinations, report_waiting_pod
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, Placement
 
@@ -315,3 +320,21 @@ def _check_consent(placement: Placement, pods_of_controllers: Mapping[str, int])
             f"`hamgr protect {placement.name} --allow-replicas`, or "
             f'set the annotation {ANNOTATION_REPLICAS}: "true"'
         )
+
+
+def make_judge(
+    cache: Cache,
+    file: ClusterFile,
+    cib: Cib,
+    catalog: Catalog | None = None,
+    power_fence: Mapping[str, str] | None = None,
+) -> Fenceability:
+    """Return the judge for a cluster file, which need not be applied."""
+    nodes = {node.name: attributes_of(node) for node in cib.nodes}
+    return Fenceability(
+        cache,
+        fencing_config(file.fencing, nodes, power_fence=power_fence)[0],
+        tuple(nodes),
+        admits_any_node=file.admits_any_node,
+        list_claim_users=catalog.list_claim_users if catalog else list,
+    )

@@ -27,6 +27,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
+from hamgr.kube.workloads import WORDS, format_id
 from hamgr.kube.workloads import find_parent as find_parent
 from hamgr.protection.data_directory import DataDirectory, locate_data
 from hamgr.protection.data_safety import check_data, has_accepted_loss, read_declared_directory
@@ -34,12 +35,9 @@ from hamgr.protection.main_server import Container, GetConfigMap, find_main_cont
 from hamgr.protection.servers import Server, list_servers
 from hamgr.protection.write_probe import has_write_probe
 
-LABEL_PROTECT = "hamgr.io/protect"
-PROTECTED = {LABEL_PROTECT: "true"}
 ANNOTATION_REPLICAS = "hamgr.io/allow-replicas"
 ANNOTATION_UNPROTECTED = "hamgr.io/unprotected"
 """Left by `hamgr unprotect` if it could not tell the leader."""
-WORDS = {DEPLOYMENT: "deployment", STATEFUL_SET: "statefulset", PVC: "pvc"}
 _KINDS = {name: kind for kind, word in WORDS.items() for name in (word, kind.plural, kind.name.lower())}
 _KINDS |= {"deploy": DEPLOYMENT, "sts": STATEFUL_SET}
 
@@ -50,10 +48,6 @@ def parse_reference(reference: str) -> tuple[str, Kind, str]:
     if found is None or found[2].lower() not in _KINDS:
         raise ValueError(f"{reference!r} is not a workload: write deployment/NAME, statefulset/NAME or pvc/NAME")
     return found[1] or "", _KINDS[found[2].lower()], found[3]
-
-
-def format_id(namespace: str, kind: Kind, name: str) -> str:
-    return f"{namespace}/{WORDS[kind]}/{name}"
 
 
 def list_parents(pod: Obj) -> list[tuple[Kind, str]]:

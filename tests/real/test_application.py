@@ -22,7 +22,7 @@ from hamgr.cli.incident import read_incidents
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, POD
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 from hamgr.resetter.sessions import SECOND_LOSS_S
 
 pytestmark = pytest.mark.timeout(600)

@@ -22,10 +22,10 @@ from hamgr.planner.stages import plan
 
 def make_snapshots():
     world, node = World.serving()
-    yield "idle", world.leader.observe()
+    yield "idle", world.leader.resources.observe()
     world.lose(node)
     world.advance()
-    crashed = world.leader.recent_snapshots[world.transitions.run.number]
+    crashed = world.leader.resources.recent_snapshots[world.transitions.run.number]
     yield "host-crash", crashed
     (target,) = {each.node for each in plan(crashed).runnable.actions if (each.task, each.resource) == ("start", "db")}
     bars = {"db": {target: "its disk is in another zone"}}
@@ -33,7 +33,7 @@ def make_snapshots():
     day = SetDay(file_with("pair"))
     day.rest()
     ((_, node),) = day.masters()
-    pair = day.leader.observe()
+    pair = day.leader.resources.observe()
     yield "lost-primary", pair.with_states([history.member_lost(pair.records.state(node))])
 
 

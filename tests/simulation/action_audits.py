@@ -22,7 +22,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
 from hamgr.kube.volumes import claims_of, in_use
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 from simulation.model.api import ATTACHMENTS, CLAIMS, NODES, PODS
 from simulation.model.pod_worker import name_volume
 

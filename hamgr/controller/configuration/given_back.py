@@ -20,11 +20,13 @@ from hamgr.api.status import Finding, some_of
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cluster.pod_specs import Source
-from hamgr.cluster.state import TEMPLATES
+from hamgr.cluster.state import TEMPLATES, ClusterState
 from hamgr.clusterfile.entries import remove_entries
 from hamgr.clusterfile.load import ClusterFile, ConfigError
 from hamgr.controller.apart import Submit
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import ANNOTATION_GIVEN_BACK, PVC, annotations_of, name_of, namespace_of
@@ -39,8 +41,23 @@ log = structlog.get_logger(__name__)
 class GivenBack:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, cache: Cache | None, store: Store, leadership: Leadership) -> None:
-        self._parts, self._cache, self._store, self._leadership = parts, cache, store, leadership
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        cache: Cache | None,
+        store: Store,
+        leadership: Leadership,
+    ) -> None:
+        self._settings = settings
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._recorder = recorder
+        self._cache = cache
+        self._store = store
+        self._leadership = leadership
         self._claim_changes = -1
         self._marks: Mapping[Source, list[str]] = {}
         self._dropped: list[Workload] = []
@@ -73,16 +90,16 @@ class GivenBack:
             except (AdoptionError, ConfigError) as error:
                 log.warning("release_not_honored", workload=reference, error=str(error))
                 continue
-            if ids & set(map(base_of, self._parts.cluster.configured.primitives)):
+            if ids & set(map(base_of, self._cluster.configured.primitives)):
                 raise Deposed(f"{workload} was released without the leader: everything is read again")
             self._forget(ids)
             self._dropped.append(workload)
-        self._unsaved = (stored, text) if self._dropped and not self._parts.settings.config_map else None
+        self._unsaved = (stored, text) if self._dropped and not self._settings.config_map else None
         return file
 
     def _forget(self, ids: set[str]) -> None:
         self._leadership.fenced_txn(deletes=[TEMPLATES + name for name in ids])  # or a later adoption would start them
-        states = self._parts.cluster_state
+        states = self._cluster_state
         for node in states.memberships:
             for name in {*ids, *(each.id for each in states.state(node).resources if base_of(each.id) in ids)}:
                 states.set_state(history.forget_resource(history.clear_failures(states.state(node), name), name))
@@ -90,7 +107,7 @@ class GivenBack:
 
     def save(self, kube: Kube | None, submit: Submit) -> None:
         """Store the shorter file, where the leader may, and then remove the marks. Raises StoreError."""
-        if self._unsaved is None or kube is None or self._parts.cluster_state.unwritten:
+        if self._unsaved is None or kube is None or self._cluster_state.unwritten:
             return
         (stored, text), self._unsaved, before = self._unsaved, None, current(self._store)
         if before is None or before.text != stored:
@@ -101,7 +118,7 @@ class GivenBack:
         with suppress(StoreAuthError, CompareFailed):
             self._leadership.fenced_txn(puts={before.key: before.document()}, deletes=(before.oldest,))
             self._leadership.fenced_txn(puts={CONFIG: new.document()}, compares={CONFIG: before.mod_revision})
-            self._parts.recorder.emit("configuration", f"{origin}: revision {new.number} drops it", level="warning")
+            self._recorder.emit("configuration", f"{origin}: revision {new.number} drops it", level="warning")
             unmark = {"metadata": {"annotations": {ANNOTATION_GIVEN_BACK: None}}}
             for workload in self._dropped:
                 for claim in workload.claims:

@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
 import structlog
 
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource
-from hamgr.cluster.claims import Claim, Sharing
+from hamgr.cluster.claims import Sharing
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.pod_specs import Source, claims_used
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.template_changes import TemplateChanges
 from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.transition.current import Transitions
+from hamgr.executor.executor import Executor
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (
@@ -38,7 +43,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import has_ended
-from hamgr.kube.volumes import claims_of
+from hamgr.kube.volumes import Claim, claims_of
 from hamgr.planner.facts import read_served
 
 _LOOK_EVERY_S = 3.0
@@ -124,15 +129,32 @@ def finalizer_orders(
 class DiskCare:
     """Used by the control thread alone; what asks Kubernetes is done elsewhere. Without a cache it does nothing."""
 
-    def __init__(self, parts: Parts, disks: Disks, cache: Cache | None, workloads: Workloads) -> None:
-        self._parts = parts
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        executor: Executor,
+        clock: Callable[[], float],
+        disks: Disks,
+        cache: Cache | None,
+        workloads: Workloads,
+    ) -> None:
+        self._settings = settings
+        self._cluster_name = cluster_name
+        self._recorder = recorder
+        self._executor = executor
+        self._clock = clock
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
         self._disks = disks
         self._cache = cache
         self._workloads = workloads
-        self._template_changes = TemplateChanges(parts)
+        self._template_changes = TemplateChanges(cluster, cluster_state, recorder, transitions, clock)
         self._looked_at = float("-inf")
         self._took_s = 0.0  # of CPU, for the last look
         self._settled: object = None  # the situation in which nothing was left to do
@@ -141,7 +163,7 @@ class DiskCare:
 
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to changed templates."""
-        cache, now = self._cache, self._parts.clock()
+        cache, now = self._cache, self._clock()
         pause_s = _LOOK_EVERY_S if self._transitions.idle else max(_LOOK_EVERY_S, self._took_s / _SHARE)
         if cache is None or self._cluster.configuration is None or now - self._looked_at < pause_s:
             return
@@ -155,7 +177,7 @@ class DiskCare:
             return
         self._template_changes.clear_failures(lenders(cib), lent[0])
         ordered = self._look_at_finalizers(cib, cache)
-        pods = cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}) if lent[0] else ()
+        pods = cache.list(POD, labels={LABEL_CLUSTER: self._cluster_name}) if lent[0] else ()
         is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0], self._disks.misfits)
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
@@ -164,8 +186,8 @@ class DiskCare:
         for finding in self._disks.notices(cib):
             if finding.text not in self._told:
                 self._told.add(finding.text)
-                if not self._parts.recorder.has_warned(finding.text):
-                    self._parts.recorder.emit(finding.code, finding.text, level="warning")
+                if not self._recorder.has_warned(finding.text):
+                    self._recorder.emit(finding.code, finding.text, level="warning")
         self._settled = None if ordered or is_waiting else situation
         self._took_s = time.thread_time() - began
 
@@ -194,16 +216,16 @@ class DiskCare:
         used = {
             (namespace_of(pod), claim)
             for pod in cache.list(POD)
-            if labels_of(pod).get(LABEL_CLUSTER) == self._parts.cluster_name and not has_ended(pod)
+            if labels_of(pod).get(LABEL_CLUSTER) == self._cluster_name and not has_ended(pod)
             for claim in claims_of(pod)
         }
-        cluster = self._parts.cluster_name
+        cluster = self._cluster_name
         orders = list(finalizer_orders(cache.list(PVC), kept, used, cluster, freed, all_known=all_known))
         for task, (namespace, name) in orders:
             log.info("claim_finalizer", task=task, claim=f"{namespace}/{name}")
             params = {declared.namespace: namespace, declared.claim: name}
             lane = f"{namespace}/{name}"
-            me = self._parts.settings.node
+            me = self._settings.node
             op = Op(lane, keeper, task, me, timeout_ms=_TIMEOUT_MS, params=params, key=PARK)
-            self._parts.executor.run(op)
+            self._executor.run(op)
         return bool(orders)

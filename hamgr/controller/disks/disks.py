@@ -8,22 +8,23 @@ from dataclasses import replace
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
-from hamgr.cluster.claims import Claim, Sharing, shared_disks
+from hamgr.cluster.claims import Sharing, shared_disks
+from hamgr.cluster.disk_findings import attached_twice, doubled_disks, reclaim_policies
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.pod_specs import Source, claims_used, source_of
-from hamgr.cluster.removal import running_on
+from hamgr.cluster.present import running_on
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import primitives
 from hamgr.controller.disks import findings
-from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.disks.unbound_claims import forecast_first_pods
 from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.parts import Parts
+from hamgr.controller.state.cluster import Cluster
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
 from hamgr.kube.occupancy import Occupancy
-from hamgr.kube.volumes import access_modes
+from hamgr.kube.volumes import Claim, access_modes
 from hamgr.planner.facts import ClaimFacts, Rejection, Served, trim_workload
 from hamgr.scheduler.unpack.status import unpack
 
@@ -33,20 +34,23 @@ class Disks:
 
     def __init__(
         self,
-        parts: Parts,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        now: Callable[[], float],
         cache: Cache | None,
         workloads: Workloads,
         deleted_namespaces: Callable[[], Collection[str]] = tuple,
     ) -> None:
         self._deleted_namespaces = deleted_namespaces
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._cluster_name = parts.cluster_name
-        self._now = parts.now
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._cluster_name = cluster_name
+        self._now = now
         self._cache = cache
         self._workloads = workloads
         self._trimmed = Memo[dict[str, Obj]]()
-        self.timing = DiskTiming(parts, cache, workloads)
+        self._used = Memo[dict[str, list[Claim]]]()
         self.served: dict[str, Served] = {}  # by instance; kept current by `DiskCare`
         self.misfits: Mapping[str, str] = {}  # by `FactGatherer`: why a resource's new template fits no available node
 
@@ -54,6 +58,14 @@ class Disks:
         """Have the workloads of these resources read again at once."""
         for source in {source for name, source in lenders(self._cluster.cib()).items() if name in resources}:
             self._workloads.refresh(source)
+
+    def list_used_claims(self) -> Mapping[str, list[Claim]]:
+        """Return the claims that each instance holds or mounts."""
+        primitives, known, agents = self._cluster.configured.primitives, self._workloads.known(), self._cluster.agents
+        return self._used.of(
+            (primitives, known),
+            lambda: {name: list(claims_used(each, known, agents)) for name, each in primitives.items()},
+        )
 
     def describe_workloads(self) -> dict[str, Obj]:
         known = self._workloads.known()
@@ -100,18 +112,18 @@ class Disks:
         disks = self.of(cib, cache)
         pods, pvs, attachments = (cache.list(kind) if disks else [] for kind in (POD, PV, VOLUME_ATTACHMENT))
         foreign = [pod for pod, _ in findings.foreign_pods(pods, disks, self._cluster_name)]
-        has_obstacle = foreign or any(findings.doomed_disks(disks)) or any(findings.attached_twice(disks, attachments))
+        has_obstacle = foreign or any(findings.doomed_disks(disks)) or any(attached_twice(disks, attachments))
         for name in self._list_holders(cib) if has_obstacle else ():
             own = self.of(cib, cache, (name,))
             recoverable = {claim: disk for claim, disk in own.items() if claim[0] not in self._deleted_namespaces()}
             found = [*findings.doomed_disks(recoverable), *findings.foreign_users(foreign, own, self._cluster_name)]
-            found += findings.attached_twice(own, attachments)
+            found += attached_twice(own, attachments)
             yield from (replace(each, resource=name) for each in found)
         lent_by = lenders(cib)
         yield from findings.busy_workloads(lent_by, self._workloads.known())
         yield from findings.missing_workloads(lent_by, self._workloads.missing())
         yield from findings.misfit_templates(self.misfits)
-        yield from findings.doubled_disks(disks, pvs)
+        yield from doubled_disks(disks, pvs)
         yield from findings.shared_disk_findings(self.shared(cib))
 
     def _list_holders(self, cib: Cib) -> list[str]:
@@ -128,7 +140,7 @@ class Disks:
             return
         yield from findings.changed_templates(cache.list(POD), lenders(cib), lent, self._cluster_name)
         disks = self.of(cib, cache)
-        yield from findings.reclaim_policies(disks)
+        yield from reclaim_policies(disks)
         yield from findings.multi_attach_disks(disks)
 
     def shared(self, cib: Cib) -> list[Sharing]:

@@ -6,13 +6,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
-from hamgr.cluster.claims import Claim, Sharing, listed
+from hamgr.cluster.claims import Sharing, listed
+from hamgr.cluster.disk_findings import RETAIN, read_volume
 from hamgr.cluster.pod_specs import Source
-from hamgr.doctor.disks import RETAIN, read_volume
-from hamgr.doctor.disks import attached_twice as attached_twice
-from hamgr.doctor.disks import check_protected_disks as check_protected_disks
-from hamgr.doctor.disks import doubled_disks as doubled_disks
-from hamgr.doctor.disks import reclaim_policies as reclaim_policies
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_REJECTED,
@@ -30,6 +26,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
 from hamgr.kube.volumes import (
+    Claim,
     access_modes,
     before_scaling,
     claims_of,

@@ -6,22 +6,17 @@ from contextlib import suppress
 
 from hamgr.api.requests import DiskFindings
 from hamgr.cib.model import Cib
-from hamgr.cluster.claims import Claim, shared_disks
+from hamgr.cluster.claims import shared_disks
+from hamgr.cluster.disk_findings import reclaim_policies
 from hamgr.cluster.pod_specs import Source, claims_used, source_of
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents
-from hamgr.controller.disks.findings import (
-    busy_workloads,
-    doomed_disks,
-    multi_attach_disks,
-    reclaim_policies,
-    shared_disk_findings,
-)
+from hamgr.controller.disks.findings import busy_workloads, doomed_disks, multi_attach_disks, shared_disk_findings
 from hamgr.controller.disks.workloads import KINDS
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj
-from hamgr.kube.volumes import access_modes, find_bound_pv
+from hamgr.kube.volumes import Claim, access_modes, find_bound_pv
 
 
 def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:

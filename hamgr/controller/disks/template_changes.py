@@ -7,7 +7,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cluster.pod_specs import Source, source_of
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.transition.current import Transitions
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_REJECTED,
@@ -27,8 +30,19 @@ _SETTLED_S = 12.0  # longer than a workload's copy is old: a pod may be newer th
 class TemplateChanges:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        clock: Callable[[], float],
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._recorder = recorder
+        self._transitions = transitions
+        self._clock = clock
         self._fingerprints: dict[Source, str] = {}
         self._pending: set[tuple[str, str]] = set()  # node and instance
         self._differs_since: dict[tuple[str, str], float] = {}  # by pod UID and the workload's fingerprint
@@ -36,7 +50,7 @@ class TemplateChanges:
 
     def clear_failures(self, lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]) -> None:
         """Clear the failures that an earlier template may have caused, each once its instance is stopped there."""
-        states = self._parts.cluster_state
+        states = self._cluster_state
         now = {source: lent_template(workload) for source, workload in workloads.items()}
         changed = {source for source, each in now.items() if self._fingerprints.get(source, each) != each}
         self._fingerprints |= now
@@ -52,21 +66,21 @@ class TemplateChanges:
             if name in history.fail_counts(state) and history.not_running(state, name):
                 states.set_state(history.clear_failures(state, name))
                 text = f"the template of {name} has changed: its failures on {node} are cleared"
-                self._parts.recorder.emit("template-changed", text, node=node, resource=name)
-                self._parts.transitions.reschedule(text)
+                self._recorder.emit("template-changed", text, node=node, resource=name)
+                self._transitions.reschedule(text)
 
     def end_failed_rollouts(
         self, histories: Mapping[str, Served], workloads: Callable[[], Mapping[Source, Obj]]
     ) -> None:
         """Cancel the pending restarts of a set once its current template has failed on one instance."""
         for name, served in histories.items():
-            primitive = self._parts.cluster.configured.primitives.get(name) if served.rejected else None
+            primitive = self._cluster.configured.primitives.get(name) if served.rejected else None
             source = None if primitive is None or name == base_of(name) else source_of(primitive)
             if source is not None and served.rejected == lent_template(workloads().get(source, {})):
                 self._cancel_restarts_after(name)
 
     def _cancel_restarts_after(self, failed: str) -> None:
-        states = self._parts.cluster_state
+        states = self._cluster_state
         entries = ((node, entry) for node in states.memberships for entry in states.state(node).resources)
         active = [(node, e) for node, e in entries if base_of(e.id) == base_of(failed) and history.is_active(e)]
         if all(history.was_made_outdated(entry) for _, entry in active if entry.id == failed):
@@ -76,8 +90,8 @@ class TemplateChanges:
             if history.was_made_outdated(entry) and not history.is_unsure(entry) and entry.id not in reseeded:
                 states.set_state(history.no_longer_outdated(states.state(node), entry.id))
                 text = f"the restart of {entry.id} is canceled: the new template failed on {failed}"
-                self._parts.recorder.emit("template-changed", text, level="warning", node=node, resource=entry.id)
-                self._parts.transitions.reschedule(text)
+                self._recorder.emit("template-changed", text, level="warning", node=node, resource=entry.id)
+                self._transitions.reschedule(text)
 
     def restart_adopted(
         self,
@@ -90,7 +104,7 @@ class TemplateChanges:
 
         misfits: the instances whose new template fits no available node.
         """
-        states, now, earlier = self._parts.cluster_state, self._parts.clock(), self._differs_since
+        states, now, earlier = self._cluster_state, self._clock(), self._differs_since
         self._differs_since = {}
         for pod in pods:
             name, node = instance_of(pod), node_of(pod)
@@ -103,7 +117,7 @@ class TemplateChanges:
                 self._restarted.pop(name, None)
                 if last_uid == uid_of(pod):  # undone while the start check held the restart
                     states.set_state(history.no_longer_outdated(states.state(node), name))
-                    self._parts.transitions.reschedule(f"the change of the template of {name} was undone")
+                    self._transitions.reschedule(f"the change of the template of {name} was undone")
             if lent in (annotations.get(ANNOTATION_LENT, lent), annotations.get(ANNOTATION_REJECTED), last_lent):
                 continue
             key = uid_of(pod), lent
@@ -112,6 +126,6 @@ class TemplateChanges:
                 self._restarted[name] = key
                 states.set_state(history.outdated(states.state(node), name))
                 text = f"the template of {lenders[name][1]} has changed: a restart of {name} is planned"
-                self._parts.recorder.emit("template-changed", text, node=node, resource=name)
-                self._parts.transitions.reschedule(text)
+                self._recorder.emit("template-changed", text, node=node, resource=name)
+                self._transitions.reschedule(text)
         return bool(self._differs_since)

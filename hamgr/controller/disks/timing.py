@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from statistics import median_high
 
 from hamgr.api.status import Finding
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.pod_specs import claims_used
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, estimate_times, find_overdue_s
-from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.parts import Parts
+from hamgr.controller.state.cluster import Cluster
 from hamgr.kube import attachers
 from hamgr.kube.attach_times import get_attach_time_s
 from hamgr.kube.cache import Cache
@@ -19,7 +18,7 @@ from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import POD, VOLUME_ATTACHMENT, Obj, is_terminating, listed_in, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import node_of
-from hamgr.kube.volumes import attachment_of
+from hamgr.kube.volumes import Claim, attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
 
 _ATTACHER_LEASE_S = 20.0  # its Lease lasts 15 s, and a candidate tries every 5 s
@@ -29,13 +28,26 @@ _LONGEST_GUESS_S = 5.0  # for each operation; the default wait for a silent node
 class DiskTiming:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, cache: Cache | None, workloads: Workloads) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        cache: Cache | None,
+        list_resource_claims: Callable[[], Mapping[str, list[Claim]]],
+        list_protected_claims: Callable[[str], Iterable[list[Claim]]],
+    ) -> None:
+        """list_resource_claims: by instance. list_protected_claims: of each workload on a node, or for "" on all."""
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._clock = clock
+        self._now = now
         self._cache = cache
-        self._workloads = workloads
+        self._list_resource_claims = list_resource_claims
+        self._list_protected_claims = list_protected_claims
         self._begun: dict[str, tuple[str, float]] = {}  # by UID: the operation, and when it began
         self._slow_at: dict[str, float] = {}  # by driver: when its last detach from a live node ended, if overdue
-        self._claims = Memo[dict[str, list[tuple[str, str]]]]()
         self._guesses = Memo[dict[str, DiskTimes]]()
 
     def note_change(self, change: str, attachment: Obj, old: Obj | None) -> None:
@@ -46,7 +58,7 @@ class DiskTiming:
             self._finish(attachment, DETACH)
         elif is_terminating(attachment):
             if old is not None and not is_terminating(old) and attachment_of(old).attached:
-                self._begun[uid] = DETACH, self._parts.clock()
+                self._begun[uid] = DETACH, self._clock()
             elif state.detach_error:  # the attacher's pause before its next try is not the disk's time
                 self._begun.pop(uid, None)
         elif state.attached:
@@ -54,23 +66,23 @@ class DiskTiming:
         elif state.attach_error:
             self._begun.pop(uid, None)
         elif old is None:
-            self._begun[uid] = ATTACH, self._parts.clock()
+            self._begun[uid] = ATTACH, self._clock()
 
     def _finish(self, attachment: Obj, operation: str) -> None:
         begun, at = self._begun.pop(uid_of(attachment), ("", 0.0))
         driver = (attachment.get("spec") or {}).get("attacher")
         if begun != operation or not driver:
             return
-        took_s = self._parts.clock() - at
+        took_s = self._clock() - at
         node = attachment_of(attachment).node
         if self._may_have_waited(took_s, node if operation == DETACH else ""):
             return
         if operation == ATTACH or not self._note_hang(driver, node, at):
-            state = self._parts.cluster_state
+            state = self._cluster_state
             state.set_storage_samples(add_sample(state.storage_samples, driver, operation, round(took_s * 1000)))
 
     def _is_lost(self, node: str) -> bool:
-        return self._parts.cluster_state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED)
+        return self._cluster_state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED)
 
     def _may_have_waited(self, took_s: float, left_node: str) -> bool:
         """Return whether an operation that ends now may have waited for the API server or for another attacher.
@@ -82,7 +94,7 @@ class DiskTiming:
         if self._cache.back_for_s(VOLUME_ATTACHMENT) < took_s:
             return True
         # An attacher that a drain has evicted or a crash has ended keeps its Lease, and the next waits that out.
-        since = self._parts.now() - took_s - _ATTACHER_LEASE_S
+        since = self._now() - took_s - _ATTACHER_LEASE_S
         for pod in filter(attachers.is_attacher, self._cache.list(POD, attachers.NAMESPACE)):
             if is_terminating(pod) or self._is_lost(node_of(pod)) or _read_last_start(pod) > since:
                 return True
@@ -91,7 +103,7 @@ class DiskTiming:
 
     def _note_hang(self, driver: str, node: str, began: float) -> bool:
         """Return whether a detach has hung. If one after another is overdue on live nodes, the storage is slow."""
-        state, now = self._parts.cluster_state, self._parts.clock()
+        state, now = self._cluster_state, self._clock()
         if now - began < find_overdue_s(state.storage_samples, driver):
             self._slow_at.pop(driver, None)
             return False
@@ -101,26 +113,21 @@ class DiskTiming:
 
     def estimate(self, *, may_guess: bool = False) -> Mapping[str, DiskTimes]:
         """Return the times of each instance's slowest disk. may_guess: also for a driver that was never measured."""
-        cluster, known = self._parts.cluster, self._workloads.known()
-        if self._cache is None or cluster.configuration is None:
+        if self._cache is None:
             return {}
-        primitives = cluster.configured.primitives
-        claims = self._claims.of(
-            (primitives, known),
-            lambda: {name: list(claims_used(each, known, cluster.agents)) for name, each in primitives.items()},
-        )
+        claims = self._list_resource_claims()
         found = ((name, self._find_slowest(self._cache, own, may_guess=may_guess)) for name, own in claims.items())
         return {name: times for name, times in found if times}
 
     def estimate_protected(self, node: str = "", *, may_guess: bool = False) -> list[DiskTimes]:
         """Return the times of each protected workload's slowest disk, on one node or on all."""
-        if (catalog := self._parts.catalog) is None:
+        if (cache := self._cache) is None:
             return []
-        disks = ([(each.namespace, claim) for claim in each.claims] for each in catalog.list_placements(node))
-        return list(filter(None, (self._find_slowest(catalog.cache, claims, may_guess=may_guess) for claims in disks)))
+        disks = self._list_protected_claims(node)
+        return list(filter(None, (self._find_slowest(cache, claims, may_guess=may_guess) for claims in disks)))
 
-    def _find_slowest(self, cache: Cache, claims: list[tuple[str, str]], *, may_guess: bool) -> DiskTimes | None:
-        samples = self._parts.cluster_state.storage_samples
+    def _find_slowest(self, cache: Cache, claims: list[Claim], *, may_guess: bool) -> DiskTimes | None:
+        samples = self._cluster_state.storage_samples
         drivers = (_find_driver(cache, *claim) for claim in claims)
         times = (estimate_times(samples, each) or (self._guess(cache, each) if may_guess else None) for each in drivers)
         return max(filter(None, times), key=lambda each: each.move_ms, default=None)
@@ -131,7 +138,7 @@ class DiskTiming:
         return guesses.get(driver)
 
     def list_notices(self) -> Iterator[Finding]:
-        if (file := self._parts.cluster.file) is not None:
+        if (file := self._cluster.file) is not None:
             for text in describe_slow_storage(file.fencing, [*self.estimate().values(), *self.estimate_protected()]):
                 yield Finding("slow-storage", text)
 

@@ -6,7 +6,7 @@ Resources' operations are the executor's, fences the fencer's; the rest changes 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from hamgr.cib import history
@@ -16,11 +16,14 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.local_agents import is_local
 from hamgr.cib.model import ResourceHistory
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.agents import capabilities_of, registry_name
 from hamgr.controller.execution.local.meta import prepare_operation
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.fencing.priority_delay import priority_delay_s
-from hamgr.controller.parts import Parts
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.peers import Peers
+from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
 from hamgr.controller.transition.last_start import (
     STARTS,
@@ -40,7 +43,9 @@ from hamgr.executor.agent import (
     RAN_HERE,
     STILL_CONFIGURED,
 )
+from hamgr.executor.executor import Executor
 from hamgr.executor.operations import Op, OpResult
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import AILING
 from hamgr.fencer.reasons import reason
 from hamgr.planner.actions import is_probe
@@ -51,15 +56,25 @@ from hamgr.scheduler.transition import GraphAction
 class TransitionActions:
     """Takes a transition's actions one by one: what each puts on record, and what has to be done for it."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._now = parts.now
-        self._parts = parts
-        self._agents = parts.agents
-        self._peers = parts.peers
-        self._executor = parts.executor
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        transitions: Transitions,
+        executor: Executor,
+        agents: Registry,
+        peers: Peers,
+        protects_workloads: Callable[[], bool],
+        now: Callable[[], float],
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._now = now
+        self._protects_workloads = protects_workloads
+        self._agents = agents
+        self._peers = peers
+        self._executor = executor
         self._recurring: dict[tuple[str, str, int, str], Result] = {}  # operation's identity: its record when it began
 
     def begin(self, run: TransitionRun, action: GraphAction) -> Effect | None:
@@ -71,10 +86,7 @@ class TransitionActions:
                 failed = {base_of(entry.id) for entry, _ in find_failures(self._cluster_state.state(action.node))}
                 cause = {"failed": " ".join(sorted(failed))} if failed else {}
                 why = reason("scheduler", why=action.reason or run.why, **cause)
-                if (
-                    self._parts.protects_workloads
-                    and self._cluster_state.membership(action.node) is MembershipState.LOST
-                ):
+                if self._protects_workloads() and self._cluster_state.membership(action.node) is MembershipState.LOST:
                     why = reason("node-lost", node=action.node, **cause)
                 delay_s = priority_delay_s(self._cluster.cib(), action.node, int(self._now()))
                 return FenceNode(run.key_of(action), action.node, why, delay_s)

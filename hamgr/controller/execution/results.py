@@ -17,19 +17,25 @@ from hamgr.cluster.footprint import find_other_holder, holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.node_rules import CORDONED
 from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import whole_of
 from hamgr.clusterfile.agents import capabilities_of
 from hamgr.controller.execution.actions import TransitionActions
+from hamgr.controller.execution.result_events import record_old_primary, record_operation
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
-from hamgr.controller.parts import Parts
 from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.state.peers import Peers
+from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.followers import as_reloaded, by_its_start
 from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
+from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.old_primary import OldPrimary
 from hamgr.executor.operations import Op, OpResult
@@ -60,7 +66,13 @@ class OperationResults:
 
     def __init__(
         self,
-        parts: Parts,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        executor: Executor,
+        peers: Peers,
+        now: Callable[[], float],
         actions: TransitionActions,
         waiting: Waiting,
         refusals: Refusals,
@@ -70,12 +82,13 @@ class OperationResults:
     ) -> None:
         """fenced: the nodes where something is being fenced."""
         self._fenced = fenced
-        self._parts = parts
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._recorder = parts.recorder
-        self._executor = parts.executor
+        self._peers = peers
+        self._now = now
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._recorder = recorder
+        self._executor = executor
         self._actions = actions
         self._waiting = waiting
         self._refusals = refusals
@@ -155,7 +168,8 @@ class OperationResults:
         failed = has_failed(executed)
         if is_new_find:  # no start tells that it is back: a standby that Kubernetes has started, say
             result = replace(result, acted=True, reason=result.reason or "it runs there already")
-        self._recorder.emit_operation(
+        record_operation(
+            self._recorder,
             result,
             failed=failed,
             target_rc=executed.target_rc,
@@ -170,7 +184,7 @@ class OperationResults:
         name = promoted.op.name
         (attribute,) = promotion_score(name, None)
         best = scores.parse(promoted.attributes.get(attribute))
-        for peer in self._parts.peers.of(base_of(name)) if number_of(name) is not None else ():
+        for peer in self._peers.of(base_of(name)) if number_of(name) is not None else ():
             if peer.instance != name and peer.role == UNPROMOTED and peer.score >= best > 1:
                 lowered = promotion_score(peer.instance, 1)
                 self._cluster_state.set_state(history.set_attributes(self._cluster_state.state(peer.node), lowered))
@@ -309,14 +323,23 @@ class OperationResults:
         self._cluster_state.set_state(history.set_attributes(before, new))
         state, name = self._cluster_state.state(result.op.node), result.op.name
         if found := OldPrimary.from_attributes(name, new):
-            self._recorder.emit_old_primary(name, result.op.node, found)
+            record_old_primary(self._recorder, name, result.op.node, found)
         if saved := new.get(f"{SAVED}{name}"):
             text = f"{name} on {result.op.node} had errant transactions: {saved}"
             self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)
         self._tell_ailing(result, before.attributes.get(f"{AILING}{name}"), state.attributes.get(f"{AILING}{name}"))
         if not history.is_outdated(state, name):  # else it is about to be started again, by such an order maybe
             if why := new.get(f"{SEED}{name}"):
-                seed_anew(self._parts, name, result.op.node, "hamgr", why)
+                seed_anew(
+                    self._cluster_state,
+                    self._recorder,
+                    self._transitions,
+                    self._now,
+                    name,
+                    result.op.node,
+                    "hamgr",
+                    why,
+                )
             elif is_in_step(name, state.attributes):
                 self._set_overrides(self._cluster_state.overrides.in_step(name))
         has_caught_up = is_in_step(name, state.attributes) and not is_in_step(name, before.attributes)

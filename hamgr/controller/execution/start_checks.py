@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from math import inf
@@ -12,12 +12,17 @@ from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.agents import capabilities_of, registry_name
-from hamgr.controller.parts import Parts
+from hamgr.controller.round.background_planner import BackgroundPlanner
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.last_start import is_findable
 from hamgr.executor.agent import CHECK_START, CHECK_STOP, GLOBALLY_UNIQUE, POD_RESOURCES
+from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import CHECK_SWITCHOVER
 from hamgr.planner.admission.replacements import identify_check
 from hamgr.planner.result import Plan
@@ -47,8 +52,23 @@ class _Check:
 class StartChecks:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        transitions: Transitions,
+        planner: BackgroundPlanner,
+        executor: Executor,
+        agents: Registry,
+        clock: Callable[[], float],
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._planner = planner
+        self._executor = executor
+        self._agents = agents
+        self._clock = clock
         self._checks: dict[str, _Check] = {}
         self._planned: set[str] = set()  # those that the newest plan needs
         self._forced: frozenset[str] = frozenset()
@@ -65,8 +85,7 @@ class StartChecks:
         )
 
     def _list_agents(self, task: str) -> frozenset[str]:
-        parts = self._parts
-        return frozenset(name for name in parts.cluster.agents if task in parts.agents.get(name).other_actions())
+        return frozenset(name for name in self._cluster.agents if task in self._agents.get(name).other_actions())
 
     @property
     def obstacles(self) -> dict[str, str]:
@@ -103,9 +122,9 @@ class StartChecks:
         return "start-impossible", outlook
 
     def _is_redefined(self, start: GraphAction) -> bool:
-        records, parts = self._parts.cluster_state, self._parts
+        records = self._cluster_state
         entries = (e for node in records.memberships for e in records.state(node).resources if e.id == start.entry)
-        return any(history.is_active(e) and not is_findable(parts.cluster.configured, e, parts.agents) for e in entries)
+        return any(history.is_active(e) and not is_findable(self._cluster.configured, e, self._agents) for e in entries)
 
     def force(self, starts: Iterable[GraphAction]) -> None:
         """Skip the check for these instances until they are stopped, or no longer planned to be."""
@@ -117,7 +136,7 @@ class StartChecks:
         self._planned = set(map(identify_check, plan.checks))
         missing = [check for check in map(self._find, plan.checks) if check.obstacle is None]
         self._poll()
-        return bool(missing) and not self._parts.transitions.is_checking
+        return bool(missing) and not self._transitions.is_checking
 
     def check(self, starts: Iterable[GraphAction], since: float) -> dict[str, str] | None:
         """Return the obstacles by instance, from checks begun at `since` or later. None: ask again later."""
@@ -129,10 +148,10 @@ class StartChecks:
 
     def advance(self) -> None:
         """Collect results, repeat the failed checks that still matter, and forget old results."""
-        transitions, now = self._parts.transitions, self._parts.clock()
+        transitions, now = self._transitions, self._clock()
         is_quiet = not any(check.is_due or check.running for check in self._checks.values())
         is_old = is_quiet and all(now - check.ended >= _VALID_S for check in self._checks.values())
-        if is_old and not (self._parts.planner.awaited or transitions.run):
+        if is_old and not (self._planner.awaited or transitions.run):
             self._checks = {key: c for key, c in self._checks.items() if c.obstacle and key in self._planned}
             self._planned &= self._checks.keys()
             for check in self._checks.values():
@@ -140,20 +159,20 @@ class StartChecks:
         self._poll_and_replan()
 
     def _poll_and_replan(self) -> None:
-        was_checking, before = self._parts.transitions.is_checking, self._list_failed()
+        was_checking, before = self._transitions.is_checking, self._list_failed()
         self._poll()
-        if not self._parts.transitions.is_checking and (was_checking or before != self._list_failed()):
-            self._parts.transitions.reschedule("planned starts were checked")
+        if not self._transitions.is_checking and (was_checking or before != self._list_failed()):
+            self._transitions.reschedule("planned starts were checked")
 
     def _find(self, start: GraphAction) -> _Check:
         return self._checks.setdefault(identify_check(start), _Check(start))
 
     def _poll(self) -> None:
-        now, room = self._parts.clock(), _AT_ONCE - sum(bool(check.running) for check in self._checks.values())
+        now, room = self._clock(), _AT_ONCE - sum(bool(check.running) for check in self._checks.values())
         for check in self._checks.values():
             if check.is_due and not check.running and room > 0:
                 check.running, check.began, check.is_due = (
-                    self._parts.executor.look(self._to_op(check.action)),
+                    self._executor.look(self._to_op(check.action)),
                     now,
                     False,
                 )
@@ -161,21 +180,21 @@ class StartChecks:
             if check.running and (check.running.done() or now - check.began > 2 * _TIMEOUT_MS / 1000):
                 check.obstacle, check.running, check.ended = _read_obstacle(check.running), None, now
                 room += 1
-        self._parts.transitions.is_checking = any(self._checks[key].obstacle is None for key in self._planned)
+        self._transitions.is_checking = any(self._checks[key].obstacle is None for key in self._planned)
         self._blocked_since = {name: self._blocked_since.get(name, now) for name in self.obstacles}
 
     def _to_op(self, start: GraphAction) -> Op:
         assert start.agent is not None
         resource = base_of(start.resource)
-        unique = self._parts.cluster.configured.unique.get(resource)
+        unique = self._cluster.configured.unique.get(resource)
         meta = {**start.meta, **({} if unique is None else {GLOBALLY_UNIQUE: str(unique).lower()})}
-        if capabilities_of(self._parts.cluster.agents, start.agent).runs_nothing:
+        if capabilities_of(self._cluster.agents, start.agent).runs_nothing:
             meta[POD_RESOURCES] = " ".join(self._list_pod_resources())
         task, agent = _TASKS[start.task], registry_name(start.agent)
         return Op(resource, agent, task, start.node, start.resource, 0, _TIMEOUT_MS, start.params, meta)
 
     def _list_pod_resources(self) -> Iterator[str]:
-        for name, primitive in self._parts.cluster.configured.primitives.items():
+        for name, primitive in self._cluster.configured.primitives.items():
             if (held := holdings_of(primitive)).has_pod:
                 yield f"{held.namespace}/{base_of(name)}"
 

@@ -2,45 +2,50 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable
 from dataclasses import replace
-
-import structlog
 
 from hamgr.cluster.fence_targets import PodTarget, claims, patterns, planned_claims
 from hamgr.cluster.membership import UP
 from hamgr.cluster.released import released_together
-from hamgr.controller.fencing.protected_targets import describe_protected
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.fencing.node_target import node_target
 from hamgr.controller.nodes.observations import NodeObservations
-from hamgr.controller.parts import Parts
-from hamgr.fencer.records import Pattern, Protected, Target
-from hamgr.kube.objects import name_of
-from hamgr.planner.node_loss import place_after_fence
-from hamgr.planner.parked_starts import may_stay
-from hamgr.protection.workloads import Placement
+from hamgr.controller.state.cluster import Cluster
+from hamgr.fencer.records import Protected, Target
 
-log = structlog.get_logger(__name__)
+ListParked = Callable[[str, tuple[str, ...] | None], tuple[str, ...] | None]
+"""Returns `Target.parked_may_stay` for the fence of a node, or of only these resources on it."""
 
 
 class FenceTargets:
     """Builds targets from the cluster's current state. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._observations = parts.observations
-        self._now = parts.now
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        now: Callable[[], float],
+        describe_protected: Callable[[str], tuple[Protected, ...]],
+        list_parked: ListParked,
+    ) -> None:
+        """describe_protected: returns the protected workloads on a node that some level may fence."""
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._now = now
+        self._describe_protected = describe_protected
+        self._list_parked = list_parked
 
     def node(self, node: str) -> Target:
         """Return the node's target. It lists all of hamgr's disks, because the node's records may be outdated."""
         together = released_together(self._cluster.cib(), node)
         return replace(
             self._node(node),
-            parked_may_stay=self._parked_may_stay(node),
+            parked_may_stay=self._list_parked(node, None),
             together=together,
-            protected=describe_protected(self._parts, node),
+            protected=self._describe_protected(node),
         )
 
     def pod(self, pod: PodTarget) -> Target:
@@ -48,7 +53,7 @@ class FenceTargets:
         cib, agents, together = self._cluster.cib(), self._cluster.agents, self._cluster.companions(pod.resource)
         return replace(
             self._node(pod.node),
-            parked_may_stay=self._parked_may_stay(pod.node, together),
+            parked_may_stay=self._list_parked(pod.node, together),
             pods=((pod.namespace, pod.name),),
             claims=claims(cib, agents, together),
             planned=planned_claims(cib, agents, together),
@@ -61,52 +66,3 @@ class FenceTargets:
         may_run = patterns(cib, node, int(self._now()))
         known = self._cluster.homes
         return node_target(node, claims(cib, agents), may_run, known, self._observations, planned_claims(cib, agents))
-
-    def _parked_may_stay(self, node: str, only: tuple[str, ...] | None = None) -> tuple[str, ...] | None:
-        """Return the parked pods that may take the disks which the fence releases, or None if the scheduler fails.
-
-        These are the pods that the fence's transition will start, or else the next transition. only: the resources to
-        fence, if not the whole node.
-        """
-        run = self._transitions.run
-        if run is not None and only is None and run.orders_fence_of(node):
-            return run.may_stay
-        try:
-            following = place_after_fence(self._cluster.cib(), node, self._cluster.time(), only)
-        except Exception:
-            log.exception("scheduler_failed")
-            return None
-        return may_stay(following, self._cluster.configured, self._cluster.agents)
-
-
-def node_target(
-    node: str,
-    disks: tuple[tuple[str, str], ...],
-    may_run: tuple[Pattern, ...],
-    known: Collection[tuple[str, str]],
-    observations: NodeObservations,
-    planned: tuple[tuple[str, str], ...] = (),
-) -> Target:
-    """Return the node's target, with its observed boot ID and self-fencing times.
-
-    disks: the claims that may be in use there. may_run: patterns of the pods that may run there. known: the namespace
-    and resource of each of hamgr's instances. planned: the claims that no recorded start names.
-    """
-    promise = observations.promise(node)
-    return Target(
-        node,
-        claims=disks,
-        patterns=may_run,
-        homes=tuple(sorted(known)),
-        planned=planned,
-        self_fence_s=None if promise is None else promise.self_fence,
-        member_ttl_s=0.0 if promise is None else promise.ttl_s,
-        boot_id=observations.boot_id(node),
-        outdated_boot_id=observations.outdated_boot_id(node),
-    )
-
-
-def make_workload_target(parts: Parts, placement: Placement, protected: Protected) -> Target:
-    """Return the target that takes one workload from its node, and leaves the node's other pods alone."""
-    pods = tuple((placement.namespace, name_of(pod)) for pod in placement.users)
-    return replace(node_target(placement.node, (), (), (), parts.observations), pods=pods, protected=(protected,))

@@ -17,17 +17,16 @@ class DeviceReports:
         fences: Fences,
         recorder: EventRecorder,
         now: Callable[[], float],
-        tested: dict[str, DeviceHealth] | None = None,
     ) -> None:
-        """now: the time since the epoch. tested: is kept up to date with the devices' last tests."""
+        """now: the time since the epoch."""
         self._fences, self._recorder, self._now = fences, recorder, now
-        self._tested = {} if tested is None else tested
+        self.tested: dict[str, DeviceHealth] = {}  # the last test of each device
         self._sick: dict[str, str] = {}  # the failing devices that have been reported
 
     def advance(self) -> None:
         """Start the device tests if they are due, and record each failure or recovery."""
         self._fences.look_at_devices()
-        self._tested.update(self._fences.tested_devices)
+        self.tested.update(self._fences.tested_devices)
         sick = self._fences.sick_devices()
         for name in sick.keys() - self._sick.keys():
             self._recorder.emit("fence_device", sick[name], level="error", device=name)

@@ -21,11 +21,11 @@ from hamgr.controller.nodes.rejoin import Rejoin
 from hamgr.fencer.devices.cloud import CLOUD
 from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.history import surplus
-from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.level_table import LEVELS, spec_of
 from hamgr.fencer.levels import manual, stop
 from hamgr.fencer.machine import before_switching_off
 from hamgr.fencer.plan import Plan
-from hamgr.fencer.reasons import Reason
+from hamgr.fencer.reasons import SICK_NODE, Reason
 from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Target
 from hamgr.fencer.status_view import name_target
 from hamgr.fencer.topology import Delay, FencingConfig, LevelConfig
@@ -177,10 +177,6 @@ class Fences:
         """Start the periodic test of the devices, if it is due."""
         if self._device_watch is not None:
             self._device_watch.look()
-
-    def start_stopped_machines(self) -> None:
-        if self._fencers and any(record.owes_start for record in self._records.values()):
-            self.starts.advance(self.records, self._fencer.start_machine)
 
     def device_troubles(self) -> tuple[str, ...]:
         """Return a sentence for each unusable or failing device."""
@@ -344,19 +340,31 @@ class Fences:
         last = self.last_of(node)
         return "" if last is None else self._rejoin.why(last)
 
-    def look_for_returns(self, nodes: Iterable[str]) -> None:
-        """Start a background check of whether these fenced nodes may rejoin."""
-        for node in nodes:
-            last = self.last_of(node)
-            if last is not None:
-                self._rejoin.look(last)
+    def follow_fenced_nodes(self, fenced: Iterable[str], returning: Iterable[str]) -> None:
+        """Start the background work for fenced nodes. returning: those of them that show life.
 
-    def go_on_with_leftovers(self, nodes: Iterable[str]) -> None:
-        """Start the cleanup steps that the last fences of these absent nodes have skipped."""
-        for node in nodes:
-            last = self.last_of(node)
-            if last is not None and not self._rejoin.cleared(last):
+        It checks whether these may rejoin, finishes the steps that a fence has skipped, and starts stopped machines.
+        """
+        for last in filter(None, map(self.last_of, returning)):
+            self._rejoin.look(last)
+        for last in filter(None, map(self.last_of, fenced)):
+            if not self._rejoin.cleared(last):
                 self._fence_cleanup.look(last)
+        if self._fencers and any(record.owes_start for record in self._records.values()):
+            self.starts.advance(self.records, self._fencer.start_machine)
+
+    def is_fencing(self, node: str) -> bool:
+        """Return whether a fence of the node, or of a pod on it, is running."""
+        return any(record.target.node == node for record in self.running)
+
+    def is_taking_node(self, node: str) -> bool:
+        """Like `is_fencing`, but without the moves from a sick node, which lives on."""
+        return any(record.target.node == node and record.reason.code != SICK_NODE for record in self.running)
+
+    def find_switch_off(self, node: str) -> FenceRecord | None:
+        """Return the node's last fence, if that has proved the node off."""
+        last = self.last_of(node)
+        return last if last is not None and spec_of(last).proves_node_off else None
 
     def leftover(self, node: str) -> str:
         """Return why the cleanup after the node's last fence is unfinished, or ""."""

@@ -8,7 +8,9 @@ from datetime import UTC, datetime
 from hamgr.api.status import Finding
 from hamgr.cib.durations import parse_ms
 from hamgr.cluster.membership import UP, MembershipState
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.state.cluster import Cluster
 from hamgr.fencer.guard import GuardLimits, GuardView, PastFence, check_fence_limit, doubt, may_fence
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.reasons import SICK_NODE, Reason, reason
@@ -22,13 +24,23 @@ _TOGETHER_S = 1.0  # several heartbeats
 class FenceGuard:
     """Says whether a fence may begin now. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, store: Store, cache: Cache | None, doomed: Callable[[str], str]) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        awaited: set[str],
+        now: Callable[[], float],
+        store: Store,
+        cache: Cache | None,
+        doomed: Callable[[str], str],
+    ) -> None:
         """doomed(node): returns why a fence of the node would destroy a disk there, or ""."""
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._observations = parts.observations
-        self._awaited = parts.awaited
-        self._now = parts.now
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._awaited = awaited
+        self._now = now
         self._store = store
         self._cache = cache
         self._doomed = doomed

@@ -6,37 +6,50 @@ from collections.abc import Iterator
 
 from hamgr.api.status import Finding
 from hamgr.cluster.local_proofs import list_needing_node_off, list_unstopped
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.nodes.executors import Executors
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.state.cluster import Cluster
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.provable import LevelHealth, list_automatic_levels
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 
 
-def assess_levels(parts: Parts) -> LevelHealth:
-    unpromised = frozenset(node for node in parts.cluster.nodes if parts.observations.promise(node) is None)
-    return LevelHealth(dict(parts.tested_devices), unpromised)
+def assess_levels(
+    cluster: Cluster, observations: NodeObservations, tested_devices: dict[str, DeviceHealth]
+) -> LevelHealth:
+    unpromised = frozenset(node for node in cluster.nodes if observations.promise(node) is None)
+    return LevelHealth(dict(tested_devices), unpromised)
 
 
-def report_unfenceable_hosts(parts: Parts, config: FencingConfig) -> Iterator[Finding]:
+def report_unfenceable_hosts(
+    cluster: Cluster,
+    cluster_state: ClusterState,
+    observations: NodeObservations,
+    executors: Executors,
+    tested_devices: dict[str, DeviceHealth],
+    config: FencingConfig,
+) -> Iterator[Finding]:
     """Report the nodes with local resources that no level could prove off. The doctor's checks cover pods."""
-    health = assess_levels(parts) if parts.executors.declared else LevelHealth()
+    health = assess_levels(cluster, observations, tested_devices) if executors.declared else LevelHealth()
 
     def explain_failure(level: LevelConfig, node: str) -> Reason | None:
-        promise = parts.observations.promise(node)
+        promise = observations.promise(node)
         if LEVELS[level.level].needs_promise and promise is not None and not promise.resets:
             return reason("no-reset", node=node, resources="its local resources")
         return health.explain_failure(config, level, node)
 
-    for node in sorted(set(parts.executors.declared).intersection(parts.cluster.nodes)):
+    for node in sorted(set(executors.declared).intersection(cluster.nodes)):
         levels = [each for each in list_automatic_levels(config, node) if LEVELS[each.level].proves_node_off]
         failures = [explain_failure(level, node) for level in levels]
-        if failures and all(failures) and _runs_local_resource(parts, node):
+        if failures and all(failures) and _runs_local_resource(cluster, cluster_state, node):
             why = "; ".join(dict.fromkeys(map(str, failures)))
             text = f"if {node} were lost, nothing on it would fail over before `hamgr fence --confirm {node}`: {why}"
             yield Finding("unfenceable", text, node=node)
 
 
-def _runs_local_resource(parts: Parts, node: str) -> bool:
-    local = list_needing_node_off(parts.cluster.cib(), node, has_executor=True)
-    return bool(local and list_unstopped(parts.cluster_state.state(node)))
+def _runs_local_resource(cluster: Cluster, cluster_state: ClusterState, node: str) -> bool:
+    local = list_needing_node_off(cluster.cib(), node, has_executor=True)
+    return bool(local and list_unstopped(cluster_state.state(node)))

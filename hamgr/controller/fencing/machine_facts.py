@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.storage_times import find_overdue_s
 from hamgr.controller.fencing.machine_starts import MachineStarts
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.deps import MachineFacts
 from hamgr.fencer.devices.provider_ids import name_machine
 from hamgr.fencer.records import FenceRecord, Phase
@@ -17,24 +19,35 @@ from hamgr.kube.pods import is_ready, node_of
 
 
 class WatchedMachines(MachineFacts):
-    def __init__(self, parts: Parts, cache: Cache, starts: MachineStarts) -> None:
-        self._parts, self._cache, self._starts = parts, cache, starts
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        cache: Cache,
+        starts: MachineStarts,
+    ) -> None:
+        self._settings = settings
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._cache = cache
+        self._starts = starts
 
     def find_machine(self, node: str) -> str:
         return name_machine(self._cache.get(NODE, node) or self._cache.last_seen(NODE, node) or {})
 
     def find_overdue_s(self, drivers: Iterable[str]) -> float:
-        return max(find_overdue_s(self._parts.cluster_state.storage_samples, driver) for driver in drivers)
+        return max(find_overdue_s(self._cluster_state.storage_samples, driver) for driver in drivers)
 
     def explain_hold(self, record: FenceRecord) -> str:
         node, machine = record.target.node, record.target.machine
         if machine and (current := self.find_machine(node)) not in ("", machine):
             return f"{current} has taken the name from {machine}"
-        if self._cache.staleness_s() > self._parts.settings.api_stale_s:
+        if self._cache.staleness_s() > self._settings.api_stale_s:
             return "the leader's view of Kubernetes is stale"
         if self._starts.is_starting(machine):
             return "hamgr has just asked the cloud to start it"
-        if why := self._parts.observations.explain_life(node):
+        if why := self._observations.explain_life(node):
             return why
         if record.phase is Phase.DETACH and self._has_only_attacher(node):
             return "the only CSI attacher runs there, and nothing is detached until it returns or is replaced"

@@ -7,8 +7,9 @@ apply if all nodes have the same priority.
 
 from __future__ import annotations
 
+from hamgr.cib.cluster_options import read_options
 from hamgr.cib.model import Cib
-from hamgr.scheduler.unpack.status import read_options, unpack
+from hamgr.scheduler.unpack.status import unpack
 
 
 def priority_delay_s(cib: Cib, node: str, now: int) -> float:

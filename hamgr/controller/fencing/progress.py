@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Sequence
 
 import structlog
 
+from hamgr.api.names import FENCING_ID
+from hamgr.cib import history
 from hamgr.cluster.local_proofs import list_unstopped
-from hamgr.cluster.membership import UP
-from hamgr.cluster.released import released_resources, stops_before, waiting_for_it
-from hamgr.cluster.removal import running_on
-from hamgr.cluster.tree import primitives
-from hamgr.controller.fencing.fences import Ended, Fences
-from hamgr.controller.fencing.results import FenceResults
-from hamgr.controller.parts import Parts
-from hamgr.controller.state.in_flight import InFlight
+from hamgr.cluster.membership import UP, MembershipState
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.fence_effects import FenceEffects
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder, drop_empty
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.records import FenceRecord, Outcome, Phase
+from hamgr.fencer.status_view import as_status, describe_end, describe_end_for_workloads
 
 log = structlog.get_logger(__name__)
 
@@ -26,49 +27,40 @@ class FenceProgress:
 
     def __init__(
         self,
-        parts: Parts,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        protects_workloads: Callable[[], bool],
         fences: Fences,
-        results: FenceResults,
-        in_flight: InFlight,
+        effects: FenceEffects,
         note_down: Callable[[str], None],
-        note_spared: Callable[[str], None],
     ) -> None:
-        """note_down: called with each fenced node. note_spared: called with each resource whose pod's fence failed."""
-        self._parts = parts
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
+        """note_down: called with each fenced node."""
+        self._protects_workloads = protects_workloads
+        self._cluster = cluster
+        self._cluster_state = cluster_state
         self._fences = fences
-        self._recorder = parts.recorder
-        self._results = results
-        self._in_flight = in_flight
+        self._recorder = recorder
+        self._effects = effects
         self._note_down = note_down
-        self._note_spared = note_spared
 
     def take(self, record: FenceRecord) -> None:
         """Process an updated fence record. A fenced node is recorded as down, with no resources."""
         ended = self._fences.note(record)
         if ended is None:
-            self._let_go_on(record)
+            self._effects.let_go_on(record)
             return
         self._tell_end(record)
         if ended.outcome is Outcome.SUPERSEDED:
             return  # the transition now waits for the fence that has superseded this one
-        run = self._transitions.run
-        waiting = () if run is None or ended.pods_of is not None else run.fences_of(ended.node)
+        waiting = self._effects.list_waiting_actions(ended)
         if self._has_spared_live_node(record):
             self._cluster_state.settle_fence(ended.node, record.id)
+        elif ended.pods_of is not None:
+            self._effects.end_pod_fence(ended, detached=Phase.DETACH in spec_of(record).phases)
         elif ended.succeeded:
-            self._apply(ended, detached=Phase.DETACH in spec_of(record).phases, serves_on=self._serves_on(record))
-        else:
-            for resource in ended.pods_of or ():
-                self._note_spared(resource)
-        for action_id in waiting:
-            assert run is not None
-            (run.graph.confirm if ended.succeeded else run.graph.fail)(action_id)
-        if not waiting or not ended.succeeded:
-            how = "succeeded" if ended.succeeded else "failed"
-            self._transitions.reschedule(f"fencing of {ended.target} has {how}")
+            self._record_fenced(ended.node, serves_on=self._serves_on(record))
+        self._effects.continue_transition(ended, waiting)
 
     def _has_spared_live_node(self, record: FenceRecord) -> bool:
         """Return whether the node is up and the fence has skipped all its workloads. The node then stays a member."""
@@ -81,36 +73,7 @@ class FenceProgress:
         return is_up and bool(record.skipped) and not spec_of(record).proves_node_off
 
     def _tell_end(self, record: FenceRecord) -> None:
-        there = running_on(self._cluster.cib(), record.target.node, int(self._cluster.time().timestamp()))
-        self._recorder.emit_fence(record, (*self._gone_early(record), *there), self._parts.protects_workloads)
-
-    def _gone_early(self, record: FenceRecord) -> Iterator[str]:
-        """Yield the resources that the fence released before it ended, under this leader or an earlier one."""
-        if record.released:
-            for entry in self._cluster_state.state(record.target.node).resources:
-                if any(op.operation == "stop" and op.last_rc_change >= int(record.started_at) for op in entry.ops):
-                    yield entry.id
-
-    def join(self, node: str) -> None:
-        """Let a new transition start the resources that the node's running fences have already released."""
-        for record in self._fences.running_of(node):
-            self._let_go_on(record)
-
-    def _let_go_on(self, record: FenceRecord) -> None:
-        """Let the resources that a running fence has proved gone start elsewhere.
-
-        Their stops are recorded first, so that neither a later failure of the fence nor the next leader undoes them.
-        """
-        run = self._transitions.run
-        if run is None or not record.released or record.outcome is not Outcome.PENDING:
-            return
-        node, cib = record.target.node, self._cluster.cib()
-        free = released_resources(cib, self._cluster.agents, record)
-        self._results.record_released(node, (each for each in primitives(cib) if each.id in free))
-        for fence in run.fences_of(node):
-            run.graph.meet(fence, waiting_for_it(run.transition, free))
-        for first, then in stops_before(cib, run.transition, free):
-            run.graph.meet(first, [then])
+        _record_end(self._recorder, record, self._effects.list_hit(record), self._protects_workloads())
 
     def settle(self) -> None:
         """Record the results of fences that the last leader finished but did not record before it died.
@@ -129,16 +92,27 @@ class FenceProgress:
                 continue
             log.info("fence_settled", fence=last.id, node=node)
             self._tell_end(last)
-            self._apply(Ended(node, node, None, Outcome.SUCCEEDED), detached=True)
+            self._record_fenced(node)
 
-    def _apply(self, ended: Ended, *, detached: bool, serves_on: bool = False) -> None:
-        node = ended.node
-        if ended.pods_of is not None:
-            resources = tuple(dict.fromkeys(name for pod in ended.pods_of for name in self._cluster.companions(pod)))
-            self._in_flight.give_up(node, resources)
-            self._results.stopped(node, resources, detached=detached)
-            return
-        self._results.fenced(node)
+    def _record_fenced(self, node: str, *, serves_on: bool = False) -> None:
+        """Record that the whole node is fenced and runs no resources."""
+        self._cluster_state.update(node, history.member_fenced)
+        self._cluster_state.set_membership(node, MembershipState.FENCED)
+        last = self._fences.last_of(node)
+        self._cluster_state.settle_fence(node, "" if last is None else last.id)
         if not serves_on:  # or its workloads would count as down until its next sign of life
             self._note_down(node)
-        self._in_flight.give_up(node)
+        self._effects.abandon_node(node)
+
+
+def _record_end(recorder: EventRecorder, record: FenceRecord, running: Sequence[str], protects_workloads: bool) -> None:
+    """Tell how a fence has ended. running: what is on record there."""
+    shown = as_status(record)
+    level = "error" if record.outcome is Outcome.FAILED else "warning"
+    hit = sorted({pod.resource or pod.workload for pod in record.pods} if record.target.pods is not None else running)
+    hit += [each.name for each in record.protected if each.name not in hit]
+    is_of_workloads = protects_workloads and all("/" in name or name == FENCING_ID for name in hit)
+    text = describe_end_for_workloads(shown) if is_of_workloads else describe_end(shown)
+    told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
+    told |= {"by_level": shown.level, "executed_by": shown.executed_by, **drop_empty(error=shown.error)}
+    recorder.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)

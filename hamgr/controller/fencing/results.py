@@ -2,34 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import NodeState, Primitive, ResourceHistory, Started
 from hamgr.cluster.footprint import holdings_of, holds_disk
-from hamgr.cluster.membership import MembershipState
-from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.state.cluster import Cluster
 
 
 class FenceResults:
-    """Writes the effects of fences to the cluster's state. Used by the control thread alone."""
+    """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences) -> None:
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._fences = fences
-        self._leader_id = parts.leader_id
-        self._now = parts.now
-
-    def fenced(self, node: str) -> None:
-        """Record that the whole node is fenced and runs no resources."""
-        self._cluster_state.update(node, history.member_fenced)
-        self._cluster_state.set_membership(node, MembershipState.FENCED)
-        last = self._fences.last_of(node)
-        self._cluster_state.settle_fence(node, "" if last is None else last.id)
+    def __init__(self, leader_id: str, cluster: Cluster, cluster_state: ClusterState, now: Callable[[], float]) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._leader_id = leader_id
+        self._now = now
 
     def stopped(self, node: str, resources: Iterable[str], *, detached: bool) -> None:
         """Record that a pod's fence has stopped these resources. detached: the fence has also detached their disks."""

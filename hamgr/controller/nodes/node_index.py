@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
 
-from hamgr.kube.nodes import ready
+from hamgr.kube.nodes import drivers_of, get_restrictions, ready
 from hamgr.kube.objects import Obj, name_of
-from hamgr.planner.facts import NodeFacts
 
 
 class NodeIndex:
@@ -21,3 +22,21 @@ class NodeIndex:
         self.facts: Mapping[str, NodeFacts] = {name: facts for name, (_, facts, _) in self._read.items()}
         self.labels = {name: facts.labels for name, facts in self.facts.items()}
         self.ready = frozenset(name for name, (_, _, is_ready) in self._read.items() if is_ready)
+
+
+@dataclass(frozen=True, slots=True)
+class NodeFacts:
+    restrictions: Mapping[str, Any] | None = None  # cordon and taints, as in a Node's spec; None: no Node object
+    drivers: frozenset[str] = frozenset()
+    kubelet_failed: bool = False
+    local_agents: frozenset[str] = frozenset()
+    executor_problem: str = ""
+    labels: Mapping[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, node: Mapping[str, Any] | None) -> NodeFacts:
+        if node is None:
+            return cls()
+        return cls(
+            get_restrictions(node), frozenset(drivers_of(node)), labels=node.get("metadata", {}).get("labels") or {}
+        )

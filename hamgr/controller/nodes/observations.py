@@ -10,8 +10,8 @@ from typing import Any
 
 import structlog
 
-from hamgr.cluster.membership import NodeView
 from hamgr.controller.nodes.node_index import NodeIndex
+from hamgr.controller.nodes.verdict import NodeView
 from hamgr.heartbeat.hearing import SUSPECT_S
 from hamgr.heartbeat.notice import Notice
 from hamgr.kube import nodes as kube_nodes

@@ -12,11 +12,15 @@ from hamgr.cib.model import NodeState, Started
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
 from hamgr.controller.pods.audit import Finding, Known, Rule, audit
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.transition.current import Transitions
 from hamgr.fencer.reasons import reason
 
 _AGAIN_S = 60.0  # before the same is tried again of a pod that is still there
@@ -51,16 +55,28 @@ class _Recorded:
 class Auditor:
     """Finds what should not run, and has it ended. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences, shows_life: Callable[[str], bool], end_pod: Ending) -> None:
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        clock: Callable[[], float],
+        fences: Fences,
+        shows_life: Callable[[str], bool],
+        end_pod: Ending,
+    ) -> None:
         """shows_life: whether a node was heard of since it is down. end_pod: has a pod deleted gracefully."""
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._cluster_name = parts.cluster_name
-        self._recorder = parts.recorder
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._cluster_name = cluster_name
+        self._recorder = recorder
         self._fences = fences
-        self._me = parts.settings.node
-        self._clock = parts.clock
+        self._me = settings.node
+        self._clock = clock
         self._shows_life = shows_life
         self._end_pod = end_pod
         self._since: dict[tuple[str, str], float] = {}  # (UID, kind)

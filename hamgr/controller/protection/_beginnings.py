@@ -7,12 +7,12 @@ from typing import NamedTuple
 
 from hamgr.api._bounds import NOTICE_S, find_last_service
 from hamgr.api.incident import seconds
-from hamgr.controller.parts import Parts
 from hamgr.controller.protection import _spans
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders, Loss
 from hamgr.controller.protection.outage_start import OutageStart, find_outage_start
 from hamgr.controller.protection.service_watch import ServiceWatch
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import NODE, Obj, uid_of
@@ -40,8 +40,8 @@ class Beginning(NamedTuple):
 class Beginnings:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, catalog: Catalog, watch: ServiceWatch) -> None:
-        self._parts = parts
+    def __init__(self, recorder: EventRecorder, catalog: Catalog, watch: ServiceWatch) -> None:
+        self._recorder = recorder
         self._cache = catalog.cache
         self._watch = watch
         self._ledgers = watch.ledgers
@@ -103,7 +103,7 @@ class Beginnings:
 
     def note_node_loss(self, failover: Failover) -> None:
         """Date the outage by the loss of its node, also if that is declared later: its pod may be deleted before."""
-        if (loss := self._parts.recorder.losses.get(failover.source)) is None:
+        if (loss := self._recorder.losses.get(failover.source)) is None:
             return
         last_service = find_last_service(loss)
         silent_at = seconds(loss.at)
@@ -136,5 +136,5 @@ class Beginnings:
 
     def _list_waits(self, node: str) -> list[tuple[float, float]]:
         """Return when the node was found silent and got time to return, and how much."""
-        waits = (each for each in self._parts.recorder.waits if each.node == node)
+        waits = (each for each in self._recorder.waits if each.node == node)
         return [(seconds(each.at), each.data.get("wait_s", 0.0)) for each in waits]

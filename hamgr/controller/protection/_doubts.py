@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from hamgr.api.status import Finding
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection._starts import has_served
 from hamgr.controller.protection.node_faults import may_be_cut_off
 from hamgr.controller.protection.probe_watch import is_about_ready_run
@@ -24,14 +24,16 @@ def list_probe_events(sightings: Sightings, pod: Obj) -> list[PodEvent]:
     return [each for each in sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
 
 
-def report_doubts(parts: Parts, sightings: Sightings, workload: Workload, pod: Obj) -> Iterator[Finding]:
+def report_doubts(
+    observations: NodeObservations, now: Callable[[], float], sightings: Sightings, workload: Workload, pod: Obj
+) -> Iterator[Finding]:
     name = workload.id
     node = node_of(pod)
     failure = sightings.unanswered.get(uid_of(pod))
-    if failure is not None and parts.now() - failure.since >= DOUBT_S:
+    if failure is not None and now() - failure.since >= DOUBT_S:
         text = f"{name} may be down: {_explain_silence(sightings, pod, failure)}"
         yield Finding("workload-unreachable", text, resource=name, node=node)
-    if may_be_cut_off(parts, sightings, pod):
+    if may_be_cut_off(observations, sightings, pod):
         remedy = f"Repair the pod network of {node}"
         if has_served(sightings, pod):
             remedy = f"If clients do not reach it, run `kubectl drain {node} --ignore-daemonsets`"

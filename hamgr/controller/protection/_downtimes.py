@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 
 from hamgr.api.downtimes import KEPT_S, MOST_PAGES, PAGE_LINES, Downtime, Page, list_logged_downtimes, name_page
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.masking import READ
 
 _SHORTEST_FULL_LOG = 200  # events; that of the light profile
@@ -15,9 +17,10 @@ _SHORTEST_FULL_LOG = 200  # events; that of the light profile
 class Downtimes:
     """Used by the control thread alone. last: each workload's latest outage."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._parts = parts
-        self._stored = parts.cluster_state.downtimes
+    def __init__(self, cluster_state: ClusterState, recorder: EventRecorder, now: Callable[[], float]) -> None:
+        self._recorder = recorder
+        self._now = now
+        self._stored = cluster_state.downtimes
         self._pages: dict[int, Page] = {}
         for name in sorted(self._stored.names):
             if name.isdecimal() and (page := self._stored.read(name, Page)):
@@ -28,10 +31,10 @@ class Downtimes:
                 self._take_over_log()
 
     def _take_over_log(self) -> None:
-        events = self._parts.recorder.inherited
+        events = self._recorder.inherited
         lines = list(list_logged_downtimes(events))
         if lines and len(events) >= _SHORTEST_FULL_LOG:
-            self._pages[1] = Page([], partial_until=round(self._parts.now(), 3))
+            self._pages[1] = Page([], partial_until=round(self._now(), 3))
         for line in lines:
             self.add(line)
 
@@ -51,6 +54,6 @@ class Downtimes:
         self._stored.write(name_page(number), self._pages[number])
 
         for old in sorted(self._pages)[:-1]:
-            if len(self._pages) > MOST_PAGES or self._pages[old].until < self._parts.now() - KEPT_S:
+            if len(self._pages) > MOST_PAGES or self._pages[old].until < self._now() - KEPT_S:
                 del self._pages[old]
                 self._stored.delete(name_page(old))

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from math import inf
 
 import structlog
 
 from hamgr.api.events import TWO_SERVERS
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection._ledger import Ledger, Run
 from hamgr.controller.protection._spans import Seen, Span
 from hamgr.controller.protection._writers import Writer, measure_shared_s, read_creation
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.kube.nodes import boot_id, ready
 from hamgr.kube.objects import NODE, POD, PVC, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pods import has_ended, is_of_job, node_of
@@ -50,18 +52,30 @@ class _Watched:
 class Ledgers:
     """Used by the control thread alone. A workload's ledgers are stored together, and only when they have changed."""
 
-    def __init__(self, parts: Parts, catalog: Catalog) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        catalog: Catalog,
+    ) -> None:
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._recorder = recorder
+        self._clock = clock
+        self._now = now
         self._catalog = catalog
         self._cache = catalog.cache
-        self._stored = parts.cluster_state.ledgers
+        self._stored = cluster_state.ledgers
         self._loaded: dict[str, dict[str, Ledger]] = {}  # by workload and claim
         self._touched: set[str] = set()  # the workloads whose ledgers may have changed in this round
         self._unsettled: set[str] = set()  # those with a writer besides the server, or with an outage
         self._looked_at = -inf
         self._workloads: list[Workload] | None = None
         watched = self._stored.read(_WATCHED, _Watched)
-        self.watched_until = min(watched.until, parts.now()) if watched else 0.0
+        self.watched_until = min(watched.until, now()) if watched else 0.0
 
     def get(self, workload: str, claim: str) -> Ledger:
         """Return the ledger for the caller to change. It is stored at the end of the round."""
@@ -73,7 +87,7 @@ class Ledgers:
             record = self._stored.read(workload, _Record)
             self._loaded[workload] = ledgers = record.claims if record else {}
             # A leader of version 0.6 has led since, if it has left a record.
-            old_records = self._parts.cluster_state.servers
+            old_records = self._cluster_state.servers
             for claim, run in (old_records.read(workload, _OldRecord) or _OldRecord({})).claims.items():
                 ledgers[claim] = Ledger(run, overlapped_at=ledgers.get(claim, Ledger()).overlapped_at)
             old_records.delete(workload)
@@ -81,7 +95,7 @@ class Ledgers:
 
     def note_watching(self) -> None:
         """Store that the open outages have lasted until now. A pod that stays Ready tells the next leader nothing."""
-        self.watched_until = round(self._parts.now(), 3)
+        self.watched_until = round(self._now(), 3)
         self._stored.write(_WATCHED, _Watched(self.watched_until))
 
     # --- servers -----------------------------------------------------------------------------------------------------
@@ -102,7 +116,7 @@ class Ledgers:
             ledger = self.get(workload, claim)
             ledger.run = runs.get(claim)
             if ledger.run is not None and not ledger.spans:
-                ledger.spans = [Span(Seen.SERVING, round(self._parts.now(), 3))]
+                ledger.spans = [Span(Seen.SERVING, round(self._now(), 3))]
 
     # --- writers -----------------------------------------------------------------------------------------------------
 
@@ -115,7 +129,7 @@ class Ledgers:
         return users
 
     def note_overlap(self, workload: str, claim: str) -> None:
-        self.get(workload, claim).note_overlap(self._parts.now())
+        self.get(workload, claim).note_overlap(self._now())
 
     def note_interrupted(self, workload: Workload, claim: str, server: Obj | None) -> None:
         """Note which pod served until the outage that begins now."""
@@ -163,10 +177,10 @@ class Ledgers:
             node = self._cache.get(NODE, writer.node) or {}
             if self._exists(namespace, writer):  # a pod that exists starts again after a reboot
                 writer = replace(writer, boot_id=boot_id(node))
-            elif not (ready(node) and self._parts.observations.is_reporting(writer.node)):
+            elif not (ready(node) and self._observations.is_reporting(writer.node)):
                 writer = replace(writer, gone_at=None)
             elif writer.gone_at is None:
-                writer = replace(writer, gone_at=round(self._parts.now(), 3))
+                writer = replace(writer, gone_at=round(self._now(), 3))
             ledger.writers[at] = writer
 
     def list_staying(self, namespace: str, ledger: Ledger) -> set[str]:
@@ -193,8 +207,8 @@ class Ledgers:
     def advance(self, down: Mapping[str, Collection[str]]) -> None:
         """Settle what is over, and store the changes. down: by workload, the claims that have an open outage."""
         self._retire_unprotected()
-        if self._parts.clock() - self._looked_at >= _LOOK_EVERY_S:
-            self._looked_at = self._parts.clock()
+        if self._clock() - self._looked_at >= _LOOK_EVERY_S:
+            self._looked_at = self._clock()
             self._touched |= self._unsettled
         for name in sorted(self._touched):
             try:
@@ -208,7 +222,7 @@ class Ledgers:
         if protected is self._workloads:
             return
         self._workloads = protected
-        stored = {*self._stored.names, *self._parts.cluster_state.servers.names, *self._loaded} - {_WATCHED}
+        stored = {*self._stored.names, *self._cluster_state.servers.names, *self._loaded} - {_WATCHED}
         for name in sorted(stored - {each.id for each in protected}):
             self.note_runs(name, {})
 
@@ -252,7 +266,7 @@ class Ledgers:
         if count > _MOST_WRITERS:
             self._settle_writers(workload, claim, ledger)
         if len(ledger.writers) < count:
-            ledger.pruned_at = int(self._parts.now())
+            ledger.pruned_at = int(self._now())
 
     def _settle_writers(self, workload: str, claim: str, ledger: Ledger) -> None:
         """Forget the pods whose end is proved. The last server stays, since the next outage has to judge its end."""
@@ -275,7 +289,7 @@ class Ledgers:
             f"{workload} has run pod {writer.name} and another one on claim {claim} at once. Unless the application "
             "locks its files, its data may be damaged. Keep one replica, use the strategy Recreate, and check the data"
         )
-        self._parts.recorder.emit(TWO_SERVERS, text, level="error", resource=workload)
+        self._recorder.emit(TWO_SERVERS, text, level="error", resource=workload)
 
     def _is_over(self, namespace: str, claim: str, writer: Writer) -> bool:
         """Return whether a pod that is leaving can no longer write."""
@@ -289,7 +303,7 @@ class Ledgers:
         if nodes and writer.node not in nodes:
             return True
         # After a forced deletion, the kubelet has no pod left in which it could report the end.
-        return writer.gone_at is not None and self._parts.now() - writer.gone_at > writer.grace_s + _KILL_MARGIN_S
+        return writer.gone_at is not None and self._now() - writer.gone_at > writer.grace_s + _KILL_MARGIN_S
 
     def _list_attached_nodes(self, namespace: str, claim: str) -> set[str]:
         volume = self._cache.find_pv(namespace, claim)

@@ -5,18 +5,19 @@ They take no part in a node's fence and change no database's wait. The fence has
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.api.status import Finding
 from hamgr.cib.durations import parse_ms
-from hamgr.controller.fencing.protected_targets import make_current_judge
-from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
-from hamgr.controller.protection._permission import explain_refusal
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.protection._permission import Permission
 from hamgr.controller.protection.facts import explain_missing_pod
-from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.protection.steps import Facts, Owner, Phase, Step, choose_step
+from hamgr.controller.round.node_monitor import NodeMonitor
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.nodes import is_declared_off
@@ -25,7 +26,6 @@ from hamgr.kube.platform_pods import name_deployment
 from hamgr.kube.pods import has_run, node_of
 from hamgr.planner.fence_cost import DETECTION_S
 from hamgr.protection._serving import is_serving
-from hamgr.protection.catalog import Catalog
 from hamgr.protection.workloads import Placement, Workload
 
 SILENCE_S = 10.0
@@ -37,31 +37,47 @@ class DisklessPods:
     """Used by the control thread alone.
 
     stranded: by workload, a pod that has yet to be deleted on a dead node, and why it must stay for now, or "".
+    abandoned: the deleted pods whose nodes are still dead.
     """
 
-    def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, replacement: ListedPodReplacement) -> None:
-        self._parts = parts
-        self._leader = leader
-        self._catalog = catalog
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        observations: NodeObservations,
+        clock: Callable[[], float],
+        fences: Fences,
+        nodes: NodeMonitor,
+        permission: Permission,
+        replacement: ListedPodReplacement,
+    ) -> None:
+        self._settings = settings
+        self._cluster = cluster
+        self._observations = observations
+        self._clock = clock
+        self._fences = fences
+        self._nodes = nodes
+        self._permission = permission
+        self._catalog = permission.catalog
         self._replacement = replacement
         self._due_at: dict[str, float] = {}  # by dead node
-        self._looked_at = parts.clock()
+        self._looked_at = clock()
         self._chosen: dict[str, Obj] = {}  # the pods that are or were due on a node that is still dead, by UID
         self.stranded: dict[str, tuple[Obj, str]] = {}
+        self.abandoned: list[Obj] = []
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
         """Return whether the findings have changed."""
-        parts = self._parts
-        dead = list_dead_nodes(self._parts, self._leader)
-        if dead == self._due_at.keys() and (not dead or parts.clock() - self._looked_at < _EVERY_S):
+        dead = self._nodes.list_dead_nodes()
+        if dead == self._due_at.keys() and (not dead or self._clock() - self._looked_at < _EVERY_S):
             return False
-        self._looked_at = parts.clock()
+        self._looked_at = self._clock()
         before = self.findings
         self.stranded = {}
         self._due_at = {node: self._due_at.get(node) or self._choose_due_time(node) for node in dead}
-        cleared = dead & self._leader.list_fenced_nodes()
-        due: dict[str, list[Obj]] = {node: [] for node in cleared if parts.clock() >= self._due_at[node]}
+        cleared = dead & self._nodes.list_fenced_nodes()
+        due: dict[str, list[Obj]] = {node: [] for node in cleared if self._clock() >= self._due_at[node]}
         for workload in self._catalog.list_diskless():
             self._add_stranded_pods(workload, dead, due)
         self._add_platform_pods(dead, due)
@@ -83,7 +99,7 @@ class DisklessPods:
 
     def _add_platform_pods(self, dead: Collection[str], due: dict[str, list[Obj]]) -> None:
         """The last pod of its kind stays if no other node can run it: its node may return with it."""
-        settings = self._parts.settings
+        settings = self._settings
         pods = self._catalog.list_platform_pods(
             with_dns=settings.replaces_dns, deployments=settings.replaced_deployments
         )
@@ -96,7 +112,7 @@ class DisklessPods:
                 due[node].append(pod)
 
     def _fits_another_node(self, pod: Obj) -> bool:
-        forecast = make_current_judge(self._parts, self._catalog.cache).forecast
+        forecast = self._permission.make_judge().forecast
         return bool(forecast.place(pod, [], node_of(pod)).fitting)
 
     def _note_abandoned(self, due: Mapping[str, list[Obj]]) -> None:
@@ -108,37 +124,35 @@ class DisklessPods:
             present = self._catalog.cache.get(POD, name_of(pod), namespace_of(pod))
             if present is None or uid_of(present) != uid or is_terminating(present):
                 abandoned.append(pod)
-        self._parts.abandoned[:] = abandoned
+        self.abandoned[:] = abandoned
 
     def _choose_due_time(self, node: str) -> float:
         """Every daemon hears the heartbeats, so a new leader finds the same time as the last one."""
-        parts = self._parts
-        file = self._parts.cluster.file
-        obj = self._parts.observations.node_object(node)
+        file = self._cluster.file
+        obj = self._observations.node_object(node)
         wait_s = SILENCE_S if file is None or file.fencing.wait is None else parse_ms(file.fencing.wait) / 1000
-        silent_s = parts.observations.measure_silence_s(node) or parts.observations.measure_kubelet_silence_s(node)
+        silent_s = self._observations.measure_silence_s(node) or self._observations.measure_kubelet_silence_s(node)
         left_s = 0.0 if obj is None or is_declared_off(obj) else wait_s - max(silent_s, DETECTION_S)
-        return parts.clock() + max(left_s, _AFTER_DATABASES_S if self._catalog.list_placements(node) else 0.0)
+        return self._clock() + max(left_s, _AFTER_DATABASES_S if self._catalog.list_placements(node) else 0.0)
 
     def _explain_hold(self, workload: Workload, node: str, due: Collection[str]) -> str:
         """Return why its pods stay on the dead node for now, or ""."""
-        parts = self._parts
-        if node not in due and parts.cluster.options().fencing:
-            is_waiting = parts.clock() < self._due_at[node]
+        if node not in due and self._cluster.options().fencing:
+            is_waiting = self._clock() < self._due_at[node]
             return f"hamgr waits in case node {node} responds again" if is_waiting else self._explain_guard(node)
-        judge = make_current_judge(parts, self._catalog.cache)
+        judge = self._permission.make_judge()
         placement = Placement((workload,), node, frozenset())
         target = judge.describe(placement) or "; ".join(judge.find_refusals(placement))
-        return explain_refusal(parts, target, placement, self._find_maintenance(node))
+        return self._permission.explain_refusal(target, placement, self._find_maintenance(node))
 
     def _find_maintenance(self, node: str) -> Reason | None:
         """The node's fence has passed the guards, but a maintenance may have begun since."""
-        if self._parts.cluster.options().maintenance:
+        if self._cluster.options().maintenance:
             return reason("maintenance")
-        return reason("node-maintenance", node=node) if self._parts.cluster.in_maintenance(node) else None
+        return reason("node-maintenance", node=node) if self._cluster.in_maintenance(node) else None
 
     def _explain_guard(self, node: str) -> str:
-        return str(self._leader.fences.refusal(node) or f"hamgr has not begun to take node {node} out of service")
+        return str(self._fences.refusal(node) or f"hamgr has not begun to take node {node} out of service")
 
     def choose_step(self, workload: Workload) -> Step:
         """Return what a workload that is down waits for."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from math import inf
 
@@ -11,26 +11,31 @@ import structlog
 from hamgr.api.codes import START_KILLED
 from hamgr.api.incident import text_of
 from hamgr.api.status import FailoverStatus, Finding
-from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.protection._permission import Permission
 from hamgr.controller.protection.disk_mover import DiskMover
 from hamgr.controller.protection.diskless import DisklessPods
 from hamgr.controller.protection.facts import gather_facts
 from hamgr.controller.protection.failover import Failover
-from hamgr.controller.protection.holders import Holders, list_dead_nodes
+from hamgr.controller.protection.holders import FenceLiveNode, Holders
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.moves import Moves
 from hamgr.controller.protection.outages import Outages
 from hamgr.controller.protection.service_watch import FIRST_START_S, ServiceWatch
-from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.steps import Facts, Fence, Phase, Step, choose_step
 from hamgr.controller.protection.symptoms import Cause
 from hamgr.controller.protection.view import FailoverView, ObservedOutage
+from hamgr.controller.round.node_monitor import NodeMonitor
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.fencer.records import FenceRecord, Protected
 from hamgr.kube.objects import Obj, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
-from hamgr.protection.catalog import Catalog
+from hamgr.protection._serving import Unserving
 from hamgr.protection.replacement import report_contest
 from hamgr.protection.workloads import Placement, Workload
 
@@ -44,27 +49,47 @@ class Failovers:
 
     def __init__(
         self,
-        parts: Parts,
-        leader: Leader,
-        catalog: Catalog,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        store_delay_s: Callable[[], float],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+        fence_live_node: FenceLiveNode,
+        nodes: NodeMonitor,
+        permission: Permission,
         journal: Journal,
         mover: DiskMover,
         reports: KubeReports,
-        watch: ServiceWatch | None = None,
+        watch: ServiceWatch,
         diskless: DisklessPods | None = None,
     ) -> None:
-        self._parts = parts
-        self._leader = leader
-        self._catalog = catalog
+        self._settings = settings
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._store_delay_s = store_delay_s
+        self._clock = clock
+        self._now = now
+        self._fences = fences
+        self._nodes = nodes
+        self._permission = permission
+        self._fence_live_node = fence_live_node
+        self._catalog = catalog = permission.catalog
         self._journal = journal
         self._mover = mover
         self._reports = reports
         self._diskless = diskless
-        self._watch = watch or ServiceWatch(parts, catalog, Sightings(), lambda: None)
-        self._moves = Moves(parts, leader, catalog, self._watch, reports)
-        self._outages = Outages(parts, catalog, journal, self._watch)
+        self._watch = watch
+        self._moves = Moves(
+            settings, cluster, cluster_state, observations, clock, now, fences, permission, self._watch, reports
+        )
+        self._outages = Outages(observations, recorder, rehearsed, now, catalog, journal, self._watch)
         self._open: dict[str, list[Failover]] = {}  # by workload; a StatefulSet may lose several nodes
-        for failover in journal.restore(parts.recorder.workload_events):
+        for failover in journal.restore(recorder.workload_events):
             self._open.setdefault(failover.workload, []).append(failover)
         self._latest: dict[str, FenceRecord] = {}  # the leader takes a fence's progress only between two plans
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node
@@ -72,6 +97,8 @@ class Failovers:
         self._asked: set[str] = set()  # the UIDs of the pods that are to be moved unless their servers answer
         self._unsure: set[str] = set()  # the workloads that may serve again, for all that hamgr can tell
         self.acquitted_nodes: set[str] = set()
+        self.unkillable: set[str] = set()  # the UIDs of the pods that their kubelet cannot end
+        self.unserving = Unserving()
 
     @property
     def are_running(self) -> bool:
@@ -105,13 +132,26 @@ class Failovers:
 
     def advance(self) -> bool:
         """Take the next step of each failover. Return whether the status has changed."""
-        began = self._parts.clock()
+        began = self._clock()
         if began < self._due_at:
             return False
         self._mover.take_back_unused()
-        records = [self._latest.get(each.id, each) for each in self._leader.fences.records]
+        records = [self._latest.get(each.id, each) for each in self._fences.records]
         self._latest = {each.id: each for each in records if each.id in self._latest}
-        holders = Holders(self._parts, self._leader, self._catalog, records)
+        dead_nodes = self._nodes.list_dead_nodes()
+        holders = Holders(
+            self._settings,
+            self._cluster_state,
+            self._observations,
+            self._store_delay_s,
+            self._clock,
+            self._now,
+            self._fences,
+            self._fence_live_node,
+            self._permission,
+            dead_nodes,
+            records,
+        )
 
         self._begin_on_lost_nodes(holders)
         has_changed = self._observe_outages(holders)
@@ -121,7 +161,7 @@ class Failovers:
         except Exception:  # one odd object must not stop the failovers
             log.exception("unready_nodes_not_checked")
         self._share_results(holders)
-        self._due_at = self._parts.clock() + _PAUSE_PER_WORK * max(self._parts.clock() - began - 0.01, 0.0)
+        self._due_at = self._clock() + _PAUSE_PER_WORK * max(self._clock() - began - 0.01, 0.0)
         return has_changed
 
     def _begin_on_lost_nodes(self, holders: Holders) -> None:
@@ -140,7 +180,7 @@ class Failovers:
         if same := next((each for each in own if each.source == node), None):
             same.claims.update(claims)
         else:
-            own.append(Failover(name, node, set(claims), fenced_at or self._parts.now(), fenced_at))
+            own.append(Failover(name, node, set(claims), fenced_at or self._now(), fenced_at))
 
     def _observe_outages(self, holders: Holders) -> bool:
         """Open the outages on live nodes. Return whether the status has changed."""
@@ -150,7 +190,7 @@ class Failovers:
         for found in watch.find_interruptions(holders.dead_nodes):
             name = found.workload.id
             node = node_of(found.pod) if found.pod else ""
-            new = Failover(name, node, set(found.claims), self._parts.now(), is_down=True)
+            new = Failover(name, node, set(found.claims), self._now(), is_down=True)
             new.is_observed = True
             own = self._open.get(name, [])
             is_known = any(each.claims & new.claims or not new.claims for each in own)
@@ -174,7 +214,7 @@ class Failovers:
 
     def _advance_all(self, holders: Holders) -> bool:
         """Return whether the status has changed."""
-        self._parts.unkillable.clear()
+        self.unkillable.clear()
         self._asked.clear()
         was_unsure = self._unsure
         self._unsure = set()
@@ -201,8 +241,8 @@ class Failovers:
                 down.setdefault(failover.workload, set()).update(failover.list_ledgers())
         self._watch.ledgers.advance(down)
         self._watch.ask(frozenset(self._asked))
-        self._parts.unserving.dead_nodes = holders.dead_nodes
-        self._parts.unserving.failed_pods = frozenset(failed_pods)
+        self.unserving.dead_nodes = holders.dead_nodes
+        self.unserving.failed_pods = frozenset(failed_pods)
         self.acquitted_nodes = self._moves.list_acquitted_nodes(failovers, holders.records)
         self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
 
@@ -213,7 +253,7 @@ class Failovers:
         workload = self._catalog.find_workload(failover.workload)
         taking = [each for each in holders.records if any(one.name == failover.workload for one in each.protected)]
         held = holders.find_placement(failover)
-        failover.enter(failover.step, self._parts.now())
+        failover.enter(failover.step, self._now())
         if self._needs_fence(failover, held, taking):
             failover.is_observed = False
             failover.is_planned = False
@@ -261,7 +301,7 @@ class Failovers:
         is_held: bool,
     ) -> Facts:
         """placement: where its disks are. is_held: that node is dead, or being fenced."""
-        facts = gather_facts(self._catalog.cache, failover, workload, taking, self._leader.fences.config.drivers)
+        facts = gather_facts(self._catalog.cache, failover, workload, taking, self._fences.config.drivers)
         if placement is not None and is_held:
             facts = replace(facts, holder=holders.describe(failover, placement))
         elif placement is not None:
@@ -275,7 +315,7 @@ class Failovers:
         return replace(
             facts,
             report=self._reports.get(subject),
-            unchanged_s=self._parts.now() - failover.reason_since,
+            unchanged_s=self._now() - failover.reason_since,
             trouble=self._mover.get_error(failover),
             why_down=self._watch.failed_pods.get(uid_of(subject), ""),
             starting=start.text if start else "",
@@ -306,12 +346,12 @@ class Failovers:
         if patient is None or fault is None:
             return
         if fault.is_due and not fault.can_stop_pod:  # an operator's fence need not wait for its grace period
-            self._parts.unkillable.add(uid_of(patient))
+            self.unkillable.add(uid_of(patient))
         if fault.cause is not Cause.WORKLOAD and (fault.is_due or fault.awaits_dial):  # an answer forbids the move
             self._asked.add(uid_of(patient))
 
     def _record_step(self, failover: Failover, workload: Workload, step: Step) -> None:
-        now = self._parts.now()
+        now = self._now()
         failover.enter(step, now)
         has_fault = step.fault is not None and step.fault.is_due
         has_gone_wrong = failover.is_planned and (has_fault or now - failover.began >= FIRST_START_S)
@@ -347,12 +387,12 @@ class Failovers:
                 running.setdefault(failover.workload, []).append((failover.node or failover.source, state))
         down = {*running, *observed}
         return FailoverView(
-            dead_nodes=list_dead_nodes(self._parts, self._leader),
+            dead_nodes=self._nodes.list_dead_nodes(),
             running=running,
             last=dict(self._journal.last),
             contests=tuple(filter(None, map(_report_contest, self._list_open()))),
             observed=observed,
-            failed_pods=self._parts.unserving.failed_pods,
+            failed_pods=self.unserving.failed_pods,
             doubts=tuple(each for each in self._watch.findings if each.resource not in down),
             starts=self._watch.starts,
             killed_starts=tuple(filter(None, map(_report_killed_start, self._list_open()))),

@@ -2,27 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from functools import cached_property
 
 from hamgr.backoff import doubled
 from hamgr.cluster.membership import UP, MembershipState
-from hamgr.controller._node_life import NodeLife, read_node_life
-from hamgr.controller.fencing.describe import make_workload_target
-from hamgr.controller.fencing.protected_targets import make_current_judge
-from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
-from hamgr.controller.protection._permission import explain_refusal
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.protection._permission import Permission
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.steps import Fence, Holder
+from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.levels import volume
 from hamgr.fencer.reasons import Reason, reason, render
 from hamgr.fencer.records import FenceRecord, Outcome, Phase, Protected
+from hamgr.fencer.topology import LevelConfig
 from hamgr.kube.nodes import condition
 from hamgr.kube.pods import is_ready
-from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability, merge_sharers
 from hamgr.protection.workloads import Placement, Workload
 
@@ -43,41 +42,57 @@ class Loss(Enum):
     DELETED = auto()  # it still answers
 
 
-def list_dead_nodes(parts: Parts, leader: Leader) -> frozenset[str]:
-    dead = set()
-    for node, state in parts.cluster_state.memberships.items():
-        if state not in UP and read_node_life(parts, node, leader.node_monitor.is_alive) in NodeLife.DEAD:
-            dead.add(node)
-    return frozenset(dead)
+FenceLiveNode = Callable[[str, Reason, str, tuple[LevelConfig, ...]], FenceRecord]
+"""Like `Fences.fence_node`, but first abandons what the leader is doing on that node."""
 
 
 class Holders:
     """The view of one round. records: the latest state of all fences, newest first."""
 
-    def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, records: Sequence[FenceRecord]) -> None:
-        self._parts = parts
-        self._leader = leader
-        self._catalog = catalog
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        store_delay_s: Callable[[], float],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+        fence_live_node: FenceLiveNode,
+        permission: Permission,
+        dead_nodes: frozenset[str],
+        records: Sequence[FenceRecord],
+    ) -> None:
+        self._settings = settings
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._store_delay_s = store_delay_s
+        self._clock = clock
+        self._now = now
+        self._fences = fences
+        self._fence_live_node = fence_live_node
+        self._permission = permission
+        self._catalog = permission.catalog
         self.records = list(records)
         self._refusals: dict[str, Reason | None] = {}
-        self.dead_nodes = list_dead_nodes(parts, leader)
-        sound = parts.observations.read_nodes().ready - self.dead_nodes
+        self.dead_nodes = dead_nodes
+        sound = observations.read_nodes().ready - self.dead_nodes
         self.losses: dict[str, Loss] = {}
-        for node, membership in parts.cluster_state.memberships.items():
+        for node, membership in cluster_state.memberships.items():
             if node not in sound and (loss := self._judge_loss(node, membership)):
                 self.losses[node] = loss
 
     @cached_property
     def _judge(self) -> Fenceability:
-        return make_current_judge(self._parts, self._catalog.cache)
+        return self._permission.make_judge()
 
     def _judge_loss(self, node: str, membership: MembershipState) -> Loss | None:
         if node in self.dead_nodes:
             return Loss.LOST if membership is MembershipState.LOST else Loss.FENCED
-        obj = self._parts.observations.node_object(node)
+        obj = self._observations.node_object(node)
         if obj is not None and condition(obj, "Ready").get("status") != "Unknown":
             return None
-        if self._parts.observations.host(node).kubelet:
+        if self._observations.host(node).kubelet:
             return Loss.KUBELET
         return Loss.DELETED if obj is None else None
 
@@ -99,7 +114,7 @@ class Holders:
 
     def describe(self, failover: Failover, placement: Placement) -> Holder:
         node = placement.node
-        now = self._parts.now()
+        now = self._now()
         here = [each for each in self.records if each.target.node == node]
         own = [each for each in here if failover.is_named_by(each) and failover.is_recent(each)]
         holder = _sum_up_attempts(node, own, failover.workload, now)
@@ -109,7 +124,7 @@ class Holders:
 
         note = next((render(step.code, step.data) for step in running[0].steps[-1:] if _is_wait(step.code)), "")
         fencing = replace(holder, is_fencing=True, fence_note=note)
-        limit_s = _STALLED_S + _REQUESTS_TO_DETACH * self._parts.store_delay_s()
+        limit_s = _STALLED_S + _REQUESTS_TO_DETACH * self._store_delay_s()
         if self.losses.get(node) is not Loss.LOST or not all(_is_stalled(each, now, limit_s) for each in running):
             return fencing
         # Another workload holds up the node's fence, so this one gets its own if that could begin at once.
@@ -127,7 +142,7 @@ class Holders:
             return replace(holder, hold=f"{text}. To move the disk now, run `hamgr fence {node}`")
         target = self.find_target(failover, placement)
         refusal = self.ask_guard(node)
-        hold = explain_refusal(self._parts, target, placement, refusal)
+        hold = self._permission.explain_refusal(target, placement, refusal)
         if hold or isinstance(target, str):
             return replace(holder, hold=hold)
         fence = self._choose_fence(placement, here)
@@ -144,21 +159,21 @@ class Holders:
         loss = self.losses.get(placement.node)
         last = next((each for each in here if each.target.pods is None), None)
         is_running = last is not None and last.outcome is Outcome.PENDING
-        detaches_first = self._leader.fences.config.levels_for(node)[0].level == volume.LEVEL.name
+        detaches_first = self._fences.config.levels_for(node)[0].level == volume.LEVEL.name
         if loss is Loss.LOST:  # the scheduler orders the node's fence; a workload's own comes only if that fails
             has_tried = last is not None and last.discovered and last.outcome is not Outcome.SUCCEEDED
             return Fence.WORKLOAD if has_tried and detaches_first else None
-        if self._parts.cluster_state.membership(node) in UP or not detaches_first:
+        if self._cluster_state.membership(node) in UP or not detaches_first:
             return None if is_running else Fence.NODE
         return Fence.WORKLOAD
 
     def find_target(self, failover: Failover, placement: Placement) -> Protected | str:
         """Return the workload as the fencer takes it, or why no fence may take it."""
         at, node, target = failover.judged
-        if node != placement.node or not 0 <= self._parts.clock() - at < _JUDGE_EVERY_S:
+        if node != placement.node or not 0 <= self._clock() - at < _JUDGE_EVERY_S:
             described = self._judge.describe(placement, self._list_earlier_targets(failover))
             target = described or "; ".join(self._judge.find_refusals(placement))
-            failover.judged = self._parts.clock(), placement.node, target
+            failover.judged = self._clock(), placement.node, target
         return target
 
     def _list_earlier_targets(self, failover: Failover) -> list[Protected]:
@@ -173,21 +188,20 @@ class Holders:
 
     def ask_guard(self, node: str) -> Reason | None:
         if node not in self._refusals:
-            self._refusals[node] = self._leader.fences.refusal(node)
+            self._refusals[node] = self._fences.refusal(node)
         return self._refusals[node]
 
     def begin_fence(self, failover: Failover, placement: Placement, kind: Fence) -> None:
-        parts = self._parts
-        fences = self._leader.fences
+        fences = self._fences
         node = placement.node
         why = reason(_STRANDED, workloads=placement.name, node=node)
-        by = parts.settings.node
+        by = self._settings.node
         if kind is not Fence.WORKLOAD:
             levels = self._judge.list_power_levels(node) if kind is Fence.POWER else ()
-            orders = self._leader.fence_orders if parts.cluster_state.membership(node) in UP else fences
-            self.records.insert(0, orders.fence_node(node, why, by, levels))
+            fence_node = self._fence_live_node if self._cluster_state.membership(node) in UP else fences.fence_node
+            self.records.insert(0, fence_node(node, why, by, levels))
         elif not isinstance(protected := self.find_target(failover, placement), str):
-            target = make_workload_target(parts, placement, protected)
+            target = self._permission.make_target(placement, protected)
             self.records.insert(0, fences.fence_pod(target, why, by, fences.config.levels_for(node)[:1]))
 
 

@@ -13,16 +13,19 @@ from hamgr.api.codes import START_KILLED
 from hamgr.api.downtimes import Downtime
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
-from hamgr.api.status import FailoverStatus
-from hamgr.controller.parts import Parts
+from hamgr.api.status import FailoverStatus, Finding
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.protection._downtimes import Downtimes
 from hamgr.controller.protection._outage_record import OutageRecord
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.outage_start import OutageStart
 from hamgr.controller.protection.steps import Fence, Owner, Phase, Step
 from hamgr.controller.signals.kube_events import Note
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
+from hamgr.protection.catalog import Catalog
 from hamgr.protection.workloads import Workload
 
 _MANY_STEPS, _LATE_STEP_S = 25, 60.0  # after so many events, a new reason is recorded only so often
@@ -31,12 +34,25 @@ _MANY_STEPS, _LATE_STEP_S = 25, 60.0  # after so many events, a new reason is re
 class Journal:
     """Used by the control thread alone. `last` has each workload's last failover that ended on another node."""
 
-    def __init__(self, parts: Parts, tell: Callable[[Note, Kind, Obj], None]) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        now: Callable[[], float],
+        catalog: Catalog,
+        tell: Callable[[Note, Kind, Obj], None],
+    ) -> None:
+        self._cluster = cluster
+        self._recorder = recorder
+        self._rehearsed = rehearsed
+        self._now = now
+        self._catalog = catalog
         self._tell = tell
         self.last: dict[str, FailoverStatus] = {}
-        self.downtimes = Downtimes(parts)
-        self._stored = parts.cluster_state.outages
+        self.downtimes = Downtimes(cluster_state, recorder, now)
+        self._stored = cluster_state.outages
         self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
 
     def restore(self, events: Iterable[Event]) -> list[Failover]:
@@ -95,9 +111,9 @@ class Journal:
 
     def _find_end_of_maintenance(self, node: str) -> str:
         """Return the command that ends the maintenance which covers the node, or ""."""
-        if self._parts.cluster.options().maintenance:
+        if self._cluster.options().maintenance:
             return "hamgr maintenance off"
-        return f"hamgr maintenance off {node}" if self._parts.cluster.in_maintenance(node) else ""
+        return f"hamgr maintenance off {node}" if self._cluster.in_maintenance(node) else ""
 
     def record_step(
         self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False, bounds: Bounds | None = None
@@ -109,7 +125,7 @@ class Journal:
         if not (is_move or has_gone_wrong or self._is_news(failover, key)):
             return
         failover.account.told |= {key, str(step.phase)}
-        failover.account.told_at = self._parts.now()
+        failover.account.told_at = self._now()
 
         if failover.is_observed:
             text = f"{failover.workload} is still down: {step.reason}"
@@ -132,14 +148,14 @@ class Journal:
         if failover.is_observed and not failover.step.is_trouble:  # a rollout's routine steps are not hamgr's
             return False
         # The log is short, and one long outage must not drive everything else out of it.
-        return len(account.told) < _MANY_STEPS or self._parts.now() - account.told_at >= _LATE_STEP_S
+        return len(account.told) < _MANY_STEPS or self._now() - account.told_at >= _LATE_STEP_S
 
     def record_killed_start(self, failover: Failover, workload: Workload, text: str, bounds: Bounds) -> None:
         """Alert people once in an outage, because it will not end without them."""
         if START_KILLED in failover.account.told:
             return
         failover.account.told.add(START_KILLED)
-        failover.account.told_at = self._parts.now()
+        failover.account.told_at = self._now()
         self._emit(WORKLOAD_STEP, text, failover, level="error", start_killed=True, **_describe_step(failover, bounds))
         self._publish(workload, Note("StartKilled", text))
 
@@ -164,12 +180,12 @@ class Journal:
             cause = failover.account.cause
             self.downtimes.add(Downtime.of(name, bounds, cause, end["verdict"], is_planned=failover.is_planned))
         if not failover.is_observed:
-            self._remember(name, self._parts.now(), source, node)
+            self._remember(name, self._now(), source, node)
         if workload is not None and not failover.is_planned:
             self._publish(workload, note)
 
     def record_overlap(self, workload: Workload, text: str) -> None:
-        self._parts.recorder.emit(TWO_SERVERS, text, level="error", resource=workload.id)
+        self._recorder.emit(TWO_SERVERS, text, level="error", resource=workload.id)
         self._publish(workload, Note("TwoServersOnOneDisk", text))
 
     def _remember(self, workload: str, at: float, source: str, node: str) -> None:
@@ -181,11 +197,11 @@ class Journal:
             data["observed"] = True
         if code != WORKLOAD_STEP and (unsynced := self._explain_unsynced_commits(failover.workload)):
             data.setdefault("unsynced", unsynced)
-        self._parts.recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
+        self._recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
 
     def _explain_unsynced_commits(self, name: str) -> str:
-        workload = self._parts.catalog.find_workload(name) if self._parts.catalog else None
-        return workload.explain_unsynced_commits(self._parts.rehearsed.get(name, ())) if workload else ""
+        workload = self._catalog.find_workload(name)
+        return workload.explain_unsynced_commits(self._rehearsed.get(name, ())) if workload else ""
 
     def _publish(self, workload: Workload, note: Note) -> None:
         self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})

@@ -5,16 +5,16 @@ The limits count fence records, which are stored before a fence has any effect. 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
 from hamgr.api.status import some_of
 from hamgr.backoff import doubled
-from hamgr.controller.fencing.describe import make_workload_target
-from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
-from hamgr.controller.protection._permission import explain_refusal
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.protection._permission import Permission
 from hamgr.controller.protection.failover import Failover
 from hamgr.controller.protection.holders import Holders
 from hamgr.controller.protection.kube_reports import KubeReports
@@ -22,6 +22,8 @@ from hamgr.controller.protection.node_faults import find_node_fault
 from hamgr.controller.protection.service_watch import ServiceWatch
 from hamgr.controller.protection.sightings import name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S, Cause, Fault, Symptoms, diagnose
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
 from hamgr.fencer.history import MOVES_WINDOW_S
 from hamgr.fencer.levels import stop, volume
 from hamgr.fencer.reasons import SICK_NODE, reason
@@ -31,7 +33,6 @@ from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT, Obj, is_terminating
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import address_of, ended_cleanly, grace_of, has_ended, has_run, node_of
 from hamgr.kube.volumes import Attachment, attachment_of, claims_of
-from hamgr.protection.catalog import Catalog
 from hamgr.protection.recovery_setting import explain_report_only
 from hamgr.protection.servers import count_restarts, list_servers
 from hamgr.protection.workloads import Placement, Workload
@@ -47,15 +48,26 @@ class Moves:
 
     def __init__(
         self,
-        parts: Parts,
-        leader: Leader,
-        catalog: Catalog,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+        permission: Permission,
         watch: ServiceWatch,
         reports: KubeReports,
     ) -> None:
-        self._parts = parts
-        self._leader = leader
-        self._catalog = catalog
+        self._settings = settings
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._clock = clock
+        self._now = now
+        self._fences = fences
+        self._permission = permission
+        self._catalog = permission.catalog
         self._watch = watch
         self._sightings = watch.sightings
         self._reports = reports
@@ -80,10 +92,9 @@ class Moves:
         self, failover: Failover, workload: Workload, placement: Placement, records: Sequence[FenceRecord]
     ) -> Symptoms | None:
         """Return None while the node's kubelet does not report, because its pods' status is outdated then."""
-        parts = self._parts
         cache = self._catalog.cache
         node = placement.node
-        if not parts.observations.is_reporting(node) or cache.back_for_s(POD) < _API_BACK_S:
+        if not self._observations.is_reporting(node) or cache.back_for_s(POD) < _API_BACK_S:
             failover.stage = ()
             return None
         pod = max(placement.users, key=lambda each: (has_run(each), is_terminating(each)), default=None)
@@ -93,7 +104,7 @@ class Moves:
         if failure and failure.has_spoken:  # "starting up" forbids a move, like any other answer
             failure = None
         down_since = min(failover.began, failure.since) if failure else failover.began
-        node_fault = find_node_fault(parts, self._sightings, node, down_since)
+        node_fault = find_node_fault(self._observations, self._sightings, node, down_since)
         stage = node, _describe_run(pod), [(each.uid, each.attached) for each in attachments], len(moves)
         self._note_stage(failover, (*stage, node_fault and node_fault.is_unready))
         volumes = tuple(map(name_of, placement.find_volumes(cache).values()))
@@ -103,12 +114,12 @@ class Moves:
         seen = Symptoms(
             node=node,
             pod=pod,
-            now=parts.now(),
+            now=self._now(),
             down_since=failover.began,
-            unchanged_s=parts.clock() - failover.stage_since,
+            unchanged_s=self._clock() - failover.stage_since,
             unanswered=failure if failure and not failure.excuse else None,
             node_fault=node_fault,
-            disks=tuple(view for pv, view in parts.observations.host(node).disks.items() if pv in volumes),
+            disks=tuple(view for pv, view in self._observations.host(node).disks.items() if pv in volumes),
             volumes=volumes,
             attachments=attachments,
             is_awaited=pod is not None or any(not placement.claims.isdisjoint(claims_of(each)) for each in others),
@@ -121,7 +132,7 @@ class Moves:
         """Any progress begins the waits for a fault anew."""
         if stage != failover.stage:
             failover.stage = stage
-            failover.stage_since = self._parts.clock()
+            failover.stage_since = self._clock()
 
     def _add_history(self, seen: Symptoms, workload: Workload, pod: Obj, moves: Sequence[FenceRecord]) -> Symptoms:
         service = self._watch.find_service(workload.id, pod)
@@ -165,12 +176,12 @@ class Moves:
         """
         before = self._unreached
         self._unreached = {}
-        nodes = self._parts.observations.read_nodes()
+        nodes = self._observations.read_nodes()
         for node in sorted(nodes.labels.keys() - nodes.ready - holders.dead_nodes):
             for placement in self._catalog.list_placements(node):
                 if any(each.workload == placement.name and each.claims & placement.claims for each in others):
                     continue
-                new = Failover(placement.name, node, set(placement.claims), self._parts.now())
+                new = Failover(placement.name, node, set(placement.claims), self._now())
                 suspect = self._unreached[placement.name, node] = before.get((placement.name, node), new)
                 seen = self.gather_symptoms(suspect, placement.workloads[0], placement, holders.records)
                 fault = diagnose(seen) if seen else None
@@ -191,7 +202,7 @@ class Moves:
 
     def _list_moves(self, failover: Failover, records: Sequence[FenceRecord]) -> list[FenceRecord]:
         """Return the workload's moves since the last `hamgr cleanup`, newest first."""
-        cleaned_at = self._parts.cluster_state.cleaned_at / 1000
+        cleaned_at = self._cluster_state.cleaned_at / 1000
         moves = (each for each in records if each.reason.code == SICK_NODE and each.started_at > cleaned_at)
         return [each for each in moves if failover.is_named_by(each)]
 
@@ -199,7 +210,7 @@ class Moves:
         self, failover: Failover, placement: Placement, fault: Fault, holders: Holders, others: Collection[Failover]
     ) -> str:
         """Return why the workload must not be moved now, or "". others: all open failovers."""
-        options = self._parts.cluster.options()
+        options = self._cluster.options()
         if why := next(filter(None, (explain_report_only(each, options) for each in placement.workloads)), ""):
             is_starting = any(uid_of(pod) in self._watch.starts for pod in placement.pods)
             return why if is_starting else f"{why}{_offer_fence(placement)}"
@@ -210,7 +221,7 @@ class Moves:
                 return why
         target = holders.find_target(failover, placement)
         guard = holders.ask_guard(placement.node)
-        if why := explain_refusal(self._parts, target, placement, guard, is_move=True):
+        if why := self._permission.explain_refusal(target, placement, guard, is_move=True):
             return why
         if not self._choose_levels(placement, fault):
             return f"only a fence of the whole node can end its pod. Run `hamgr fence {placement.node}`"
@@ -219,13 +230,13 @@ class Moves:
     def _explain_wide_fault(self, failover: Failover, node: str, fault: Fault, others: Collection[Failover]) -> str:
         nodes = list(map(name_of, self._catalog.cache.list(NODE)))
         faults = [(each.node, each.step.fault) for each in others if not each.is_planned]
-        faults += ((name, find_node_fault(self._parts, self._sightings, name, failover.began)) for name in nodes)
+        faults += ((name, find_node_fault(self._observations, self._sightings, name, failover.began)) for name in nodes)
         struck = sorted({node, *(name for name, other in faults if other and other.cause is fault.cause)})
         is_wide = len(struck) > 1 and 2 * len(struck) > len(nodes)
         return f"most nodes have this fault ({some_of(struck)})" if is_wide else ""
 
     def _explain_limit(self, failover: Failover, records: Sequence[FenceRecord]) -> str:
-        now = self._parts.now()
+        now = self._now()
         moves = self._list_moves(failover, records)
         counted = (each.started_at for each in moves if _read_cause(each) != Cause.NO_UNMOUNT_AFTER_STOP)
         times = [at for at in counted if abs(now - at) < MOVES_WINDOW_S]
@@ -241,7 +252,7 @@ class Moves:
 
     def _choose_levels(self, placement: Placement, fault: Fault) -> tuple[LevelConfig, ...]:
         """Stop the pod cleanly, and detach only after its grace period. No level may end the node's other pods."""
-        configured = self._leader.fences.config.levels_for(placement.node)
+        configured = self._fences.config.levels_for(placement.node)
         detach = tuple(each for each in configured if each.level == volume.LEVEL.name)
         running = [pod for pod in placement.users if not (is_terminating(pod) or has_ended(pod))]
         if not running or not (detach or fault.can_stop_pod):
@@ -251,10 +262,10 @@ class Moves:
     def begin(self, failover: Failover, placement: Placement, fault: Fault, holders: Holders) -> None:
         if isinstance(protected := holders.find_target(failover, placement), str):
             return
-        target = replace(make_workload_target(self._parts, placement, protected), ordered=True)
+        target = replace(self._permission.make_target(placement, protected), ordered=True)
         why = reason(SICK_NODE, workloads=placement.name, cause=str(fault.cause), why=fault.text, step=fault.step)
         levels = self._choose_levels(placement, fault)
-        holders.records.insert(0, self._leader.fences.fence_pod(target, why, self._parts.settings.node, levels))
+        holders.records.insert(0, self._fences.fence_pod(target, why, self._settings.node, levels))
 
 
 def _describe_run(pod: Obj | None) -> object:

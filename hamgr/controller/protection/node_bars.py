@@ -11,9 +11,9 @@ from contextlib import suppress
 from hamgr.api.status import Finding
 from hamgr.cluster.memo import Memo
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.symptoms import Cause
+from hamgr.controller.state.cluster import Cluster
 from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Phase
 from hamgr.kube import sick_taint
@@ -33,10 +33,17 @@ class NodeBars(Chore):
     """`advance` and `note_fence` belong to the control thread."""
 
     def __init__(
-        self, parts: Parts, kube: Kube, catalog: Catalog, sightings: Sightings, find_stale_mount: Callable[[Obj], str]
+        self,
+        cluster: Cluster,
+        now: Callable[[], float],
+        kube: Kube,
+        catalog: Catalog,
+        sightings: Sightings,
+        find_stale_mount: Callable[[Obj], str],
     ) -> None:
         super().__init__()
-        self._parts = parts
+        self._cluster = cluster
+        self._now = now
         self._kube = kube
         self._catalog = catalog
         self._sightings = sightings
@@ -54,7 +61,7 @@ class NodeBars(Chore):
         acquitted: nodes that were blamed for a failed start which was not their fault.
         """
         self._acquitted = acquitted
-        cluster = self._parts.cluster
+        cluster = self._cluster
         workloads = self._catalog.list_workloads()
         if cluster.file is None:
             self._may_bar = None if workloads else False
@@ -107,7 +114,7 @@ class NodeBars(Chore):
         taint = find_sick_taint(node)
         works = self._sightings.pod_networks.get(name_of(node))
         value = taint.get("value")
-        is_recent = abs(self._parts.now() - parse_time(taint.get("timeAdded"))) < BAR_S
+        is_recent = abs(self._now() - parse_time(taint.get("timeAdded"))) < BAR_S
         if value == sick_taint.STALE_MOUNT and self._find_stale_mount(node):
             return sick_taint.STALE_MOUNT
         if not self._may_bar:
@@ -117,7 +124,7 @@ class NodeBars(Chore):
         is_blamed = name_of(node) in self._failed_starts or (value == sick_taint.FAILED_START and is_recent)
         if is_blamed and name_of(node) not in self._acquitted:
             return sick_taint.FAILED_START
-        return sick_taint.CONDITION if explain_bad_condition(node, since=self._parts.now() - BAR_S) else ""
+        return sick_taint.CONDITION if explain_bad_condition(node, since=self._now() - BAR_S) else ""
 
 
 def _report_old_condition(node: Obj) -> Iterator[Finding]:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
 from hamgr.api._bounds import Bounds
 from hamgr.api._data_verdict import DataVerdict
 from hamgr.api.incident import text_of
-from hamgr.controller.parts import Parts
+from hamgr.api.status import Finding
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection import _spans
 from hamgr.controller.protection._beginnings import Beginnings
 from hamgr.controller.protection._ledger import Ledger, Run
@@ -23,6 +24,7 @@ from hamgr.controller.protection.outage_start import OutageStart
 from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
 from hamgr.controller.protection.sightings import name_server
 from hamgr.controller.protection.steps import Owner, Phase
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, name_of, uid_of
@@ -42,14 +44,25 @@ _WATCH_EVERY_S, _WATCH_SHARE = 3.0, 0.05  # between two notes that an outage las
 class Outages:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, catalog: Catalog, journal: Journal, watch: ServiceWatch) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        now: Callable[[], float],
+        catalog: Catalog,
+        journal: Journal,
+        watch: ServiceWatch,
+    ) -> None:
+        self._observations = observations
+        self._rehearsed = rehearsed
+        self._now = now
         self._catalog = catalog
         self._journal = journal
         self._watch = watch
         self._ledgers = watch.ledgers
-        self._beginnings = Beginnings(parts, catalog, watch)
-        self._leads_since = parts.now()
+        self._beginnings = Beginnings(recorder, catalog, watch)
+        self._leads_since = now()
         self._last_leader_watched_until = self._ledgers.watched_until
 
     def record_interruption(self, failover: Failover, found: Interruption) -> None:
@@ -99,7 +112,7 @@ class Outages:
         for claim in failover.list_ledgers():
             ledger = self._ledgers.get(failover.workload, claim)
             seen = self._judge_claim(failover, workload, claim, ready, servers) if claim in wanted else Seen.NOT
-            ledger.spans = _spans.extend(ledger.spans, seen, self._parts.now())
+            ledger.spans = _spans.extend(ledger.spans, seen, self._now())
             if workload is not None and claim:
                 self._ledgers.note_outage_users(workload, claim, failover.began)
         if failover.is_down:
@@ -123,7 +136,7 @@ class Outages:
         last = [ledger.spans[-1] for ledger in self._list_ledgers(failover) if ledger.spans]
         if not failover.unserving or any(span.seen is Seen.DOWN for span in last):
             return False
-        return all(self._parts.now() - span.since >= _DOUBT_S for span in last)
+        return all(self._now() - span.since >= _DOUBT_S for span in last)
 
     def _list_ledgers(self, failover: Failover) -> list[Ledger]:
         return [self._ledgers.get(failover.workload, claim) for claim in failover.list_ledgers()]
@@ -175,7 +188,7 @@ class Outages:
             if not self._watch.is_known_down(pod):  # it has not been dialed yet, or a firewall may be in the way
                 return Seen.NOT
         # A node that the last leader has declared lost may have returned since, with its pod still Ready.
-        is_taking_over = failover.began < self._leads_since and self._parts.now() - self._leads_since < _TAKEOVER_S
+        is_taking_over = failover.began < self._leads_since and self._now() - self._leads_since < _TAKEOVER_S
         if is_taking_over and workload is not None:
             elsewhere = [pod for pod in _select_users(workload.pods, claim) if pod not in ready]
             if any(map(is_ready, elsewhere)):
@@ -196,7 +209,7 @@ class Outages:
         self, failover: Failover, workload: Workload, cause: str, start: OutageStart | None, data: Mapping[str, Any]
     ) -> None:
         failover.account.cause = cause
-        if start is not None and self._parts.observations.list_never_heard([failover.source]):
+        if start is not None and self._observations.list_never_heard([failover.source]):
             start = start._replace(is_bound=False)  # the node may have died before this hamgrd started
         self._open_ledgers(failover, workload, start)
         self._beginnings.note_node_loss(failover)
@@ -205,7 +218,7 @@ class Outages:
 
     def _open_ledgers(self, failover: Failover, workload: Workload | None, start: OutageStart | None) -> None:
         """Enter the outage's beginning into each of its ledgers that lacks it. start: its earliest sign."""
-        found_at = failover.began if failover.is_inherited else self._parts.now()
+        found_at = failover.began if failover.is_inherited else self._now()
         for claim in failover.list_ledgers():
             ledger = self._ledgers.get(failover.workload, claim)
             if ledger.is_in_outage:
@@ -252,7 +265,7 @@ class Outages:
 
     def _note_watching(self, failover: Failover) -> None:
         """Only a held failover or a long start keeps a Ready pod for long, so an ordinary one needs no such note."""
-        now = self._parts.now()
+        now = self._now()
         pause_s = max(_WATCH_EVERY_S, (now - failover.began) * _WATCH_SHARE)
         is_due = now - max(failover.began, self._ledgers.watched_until) >= pause_s
         if is_due and (failover.step.phase is Phase.WAITING or failover.unserving):
@@ -297,7 +310,7 @@ class Outages:
             for at, writer in enumerate(ledger.writers):
                 if writer.uid not in staying and any(is_ended_by(writer, fence) for fence in fences):
                     ledger.writers[at] = replace(writer, is_fenced=True)
-        if workload is not None and workload.explain_data_outside_claim(self._parts.rehearsed.get(workload.id, ())):
+        if workload is not None and workload.explain_data_outside_claim(self._rehearsed.get(workload.id, ())):
             verdicts.append(DataVerdict.OUTSIDE_CLAIM)
         verdict = DataVerdict.choose_worst(verdicts)
         data = {"verdict": str(verdict), "proved": verdict.is_proved}

@@ -5,7 +5,7 @@ A server gets one connection after each start, one an hour, and more only while 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass
 from math import inf
@@ -13,10 +13,12 @@ from math import inf
 from hamgr.advice import advise_new_manifest
 from hamgr.api.status import Finding, some_of
 from hamgr.cluster.memo import Memo
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection.pod_networks import Dial, is_lost
 from hamgr.controller.protection.sightings import Reached, Sightings, Unanswered, name_run, name_server
+from hamgr.controller.settings import ControllerSettings
 from hamgr.kube.affinity import matches_selector
 from hamgr.kube.at_once import AT_ONCE, at_once
 from hamgr.kube.errors import Forbidden
@@ -88,7 +90,12 @@ class PodDials(Chore):
 
     def __init__(
         self,
-        parts: Parts,
+        settings: ControllerSettings,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        now: Callable[[], float],
         kube: Kube,
         catalog: Catalog,
         record: StoredRecord,
@@ -96,7 +103,12 @@ class PodDials(Chore):
         dial: Dial = dial_pod,
     ) -> None:
         super().__init__()
-        self._parts = parts
+        self._settings = settings
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._wake = wake
+        self._clock = clock
+        self._now = now
         self._kube = kube
         self._catalog = catalog
         self._record = record
@@ -122,7 +134,7 @@ class PodDials(Chore):
             self._sightings.is_recalled = True
         self._follow_pods()
         suspected = {node for node, works in self._sightings.pod_networks.items() if not works}
-        suspected |= self._parts.observations.list_unheard()
+        suspected |= self._observations.list_unheard()
         suspected |= self._ailing.of((self._catalog.cache.changes(NODE),), self._list_ailing_nodes)
         try:
             self._connect(suspected)
@@ -145,7 +157,7 @@ class PodDials(Chore):
 
     def _list_ailing_nodes(self) -> set[str]:
         nodes = self._catalog.cache.list(NODE)
-        since = self._parts.now() - _EXCUSED_S
+        since = self._now() - _EXCUSED_S
         return {name_of(node) for node in nodes if ready(node) is False or explain_bad_condition(node, since)}
 
     def _follow_pods(self) -> None:
@@ -174,14 +186,14 @@ class PodDials(Chore):
         if target is None or target.run != run:
             # A change of leader must not cost every server another connection.
             has_answered = name_server(pod) in self._reached and self._reached[name_server(pod)].run == run
-            return _Target(pod, run, self._parts.now() + _RARELY_S if has_answered else 0.0)
+            return _Target(pod, run, self._now() + _RARELY_S if has_answered else 0.0)
         if is_ready(pod) != is_ready(target.pod):
             target.begin_anew()
         target.pod = pod
         return target
 
     def _connect(self, suspected_nodes: Collection[str]) -> None:
-        now = self._parts.now()
+        now = self._now()
         sightings = self._sightings
         staying = {each.run for each in self._targets.values() if is_ready(each.pod) and not is_terminating(each.pod)}
 
@@ -203,7 +215,7 @@ class PodDials(Chore):
         for uid, target in self._targets.items():
             if not (is_ready(target.pod) or is_suspected(target)):  # the kubelet already reports it
                 target.begin_anew()
-            elif is_due(uid, target) and not is_lost(self._parts, node_of(target.pod)):
+            elif is_due(uid, target) and not is_lost(self._cluster_state, self._observations, node_of(target.pod)):
                 due.append(target)
         due.sort(key=lambda each: (name_server(each.pod) not in self._reached, each.dialed_at))
         ports = {each: port for each in due[:AT_ONCE] if (port := self._find_port(each))}
@@ -218,9 +230,9 @@ class PodDials(Chore):
         if name in self._reached and self._reached[name].port != port:
             del self._reached[name]
         if port is None:
-            target.due_at = self._parts.now() + _NEVER_REACHED_S
+            target.due_at = self._now() + _NEVER_REACHED_S
             target.failure = None
-            target.dialed_at = self._parts.now()
+            target.dialed_at = self._now()
         return port
 
     def _note_answer(
@@ -271,7 +283,7 @@ class PodDials(Chore):
     def _note_service(self, target: _Target, port: int, policies: list[Obj] | None) -> None:
         name = name_server(target.pod)
         self._reached[name] = Reached(port, target.run, _digest(policies))
-        if node_of(target.pod) == self._parts.settings.node:  # every policy admits the pod's own node
+        if node_of(target.pod) == self._settings.node:  # every policy admits the pod's own node
             self._admitted.discard(name)
         else:
             self._admitted.add(name)
@@ -306,7 +318,7 @@ class PodDials(Chore):
     def _list_policies(self, pod: Obj) -> list[Obj] | None:
         """Return the NetworkPolicies that limit who reaches the pod, or None without the right. Raises KubeError."""
         namespace = namespace_of(pod)
-        now = self._parts.clock()
+        now = self._clock()
         read_at, listed = self._policies.get(namespace, (-inf, None))
         if now - read_at >= _POLICIES_LAST_S:
             try:
@@ -323,7 +335,7 @@ class PodDials(Chore):
         if unanswered != sightings.unanswered or self._reached != sightings.reached:
             sightings.reached = dict(self._reached)
             sightings.unanswered = unanswered
-            self._parts.wake()
+            self._wake()
         closed = sorted(namespace for namespace, (_, listed) in self._policies.items() if listed is None)
         text = (
             f"hamgrd may not list NetworkPolicies in namespace {some_of(closed)}, so it does not move a pod there that "

@@ -6,10 +6,12 @@ from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 from hamgr.cluster.memo import Memo
+from hamgr.cluster.state import ClusterState
 from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection.sightings import Sightings
+from hamgr.controller.settings import ControllerSettings
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Heard
@@ -38,9 +40,26 @@ class PodNetworks(Chore):
 
     pause_s = 1.0
 
-    def __init__(self, parts: Parts, kube: Kube, cache: Cache, sightings: Sightings, dial: Dial = reach_pod) -> None:
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        protects_workloads: Callable[[], bool],
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        kube: Kube,
+        cache: Cache,
+        sightings: Sightings,
+        dial: Dial = reach_pod,
+    ) -> None:
         super().__init__()
-        self._parts = parts
+        self._settings = settings
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._protects_workloads = protects_workloads
+        self._wake = wake
+        self._clock = clock
         self._kube = kube
         self._cache = cache
         self._sightings = sightings
@@ -53,8 +72,8 @@ class PodNetworks(Chore):
         failures = self._sightings.unanswered.values()
         found = {}
         suspected = {each.node for each in failures if not (each.is_refused or each.excuse)}
-        if self._parts.protects_workloads:
-            suspected |= self._parts.observations.list_unheard()
+        if self._protects_workloads():
+            suspected |= self._observations.list_unheard()
             suspected |= self._barred.of((self._cache.changes(NODE),), self._list_barred)
         try:
             found = self._test_nodes(suspected)
@@ -68,10 +87,10 @@ class PodNetworks(Chore):
         if (silent, judged) != (sightings.silent_networks, sightings.pod_networks):
             sightings.silent_networks = silent
             sightings.pod_networks = judged
-            self._parts.wake()
+            self._wake()
 
     def _is_due(self, node: str) -> bool:
-        return self._parts.clock() >= self._suspicions[node].due_at
+        return self._clock() >= self._suspicions[node].due_at
 
     def _list_barred(self) -> set[str]:
         return {name_of(node) for node in self._cache.list(NODE) if find_sick_taint(node).get("value") == POD_NETWORK}
@@ -82,8 +101,8 @@ class PodNetworks(Chore):
         The machine itself must have answered since the suspicion began. Otherwise the whole node is lost.
         """
         self._suspicions = {node: self._follow_suspicion(node) for node in sorted(suspected)}
-        now = self._parts.clock()
-        is_reachable = self._parts.observations.is_machine_reachable
+        now = self._clock()
+        is_reachable = self._observations.is_machine_reachable
         alive = []
         for node, suspicion in self._suspicions.items():
             if is_reachable(node, now - suspicion.since) and now >= suspicion.since + _FIRST_S:
@@ -93,19 +112,18 @@ class PodNetworks(Chore):
         return {node: works for node, works in found.items() if works is not None}
 
     def _follow_suspicion(self, node: str) -> _Suspicion:
-        now = self._parts.clock()
-        boot_id = self._parts.observations.reported_boot_id(node)
+        now = self._clock()
+        boot_id = self._observations.reported_boot_id(node)
         known = self._suspicions.get(node) or _Suspicion(now, now + _FIRST_S, boot_id)
-        is_away = known.boot_id != boot_id or is_lost(self._parts, node)
+        is_away = known.boot_id != boot_id or is_lost(self._cluster_state, self._observations, node)
         return _Suspicion(now, now + _BOOT_S, boot_id) if is_away else known
 
     def _test_node(self, node: str, suspected: Collection[str]) -> bool | None:
-        parts = self._parts
         if (works := self._reach_hamgrd(node)) is not False:
             return works
-        if node == parts.settings.node or parts.observations.is_heard_by_peers(node):
+        if node == self._settings.node or self._observations.is_heard_by_peers(node):
             return None
-        thirds = sorted(set(parts.observations.members) - {parts.settings.node, *suspected})
+        thirds = sorted(set(self._observations.members) - {self._settings.node, *suspected})
         if not any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])):  # this daemon's own network may be dead
             return None
         if self._sightings.pod_networks.get(node) is False:
@@ -115,7 +133,7 @@ class PodNetworks(Chore):
 
     def _reach_hamgrd(self, node: str) -> bool | None:
         """Return None if no pod of hamgrd runs in the node's pod network."""
-        now = self._parts.clock()
+        now = self._clock()
         self._listed = {name: each for name, each in self._listed.items() if now - each[0] < _LIST_AGAIN_S}
         if node not in self._listed:
             self._listed[node] = now, [pod for pod in on_node(self._kube, node) if _is_hamgrd(pod) and has_address(pod)]
@@ -123,8 +141,8 @@ class PodNetworks(Chore):
         return heard != {Heard.SILENCE} if heard - {None} else None
 
 
-def is_lost(parts: Parts, node: str) -> bool:
-    return read_node_life(parts, node) in NodeLife.AWAY
+def is_lost(cluster_state: ClusterState, observations: NodeObservations, node: str) -> bool:
+    return read_node_life(cluster_state, observations, node) in NodeLife.AWAY
 
 
 def has_address(pod: Obj) -> bool:

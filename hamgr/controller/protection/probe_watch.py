@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from math import inf
 
 from hamgr.advice import advise_new_manifest
 from hamgr.api.status import Finding, some_of
 from hamgr.cluster.memo import Memo
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
@@ -32,9 +31,19 @@ _SELECTOR = ",".join(("involvedObject.kind=Pod", *(f"reason!={each}" for each in
 class ProbeWatch(Chore):
     pause_s = _LEAST_PAUSE_S
 
-    def __init__(self, parts: Parts, kube: Kube, catalog: Catalog, sightings: Sightings) -> None:
+    def __init__(
+        self,
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        kube: Kube,
+        catalog: Catalog,
+        sightings: Sightings,
+    ) -> None:
         super().__init__()
-        self._parts = parts
+        self._wake = wake
+        self._clock = clock
+        self._now = now
         self._kube = kube
         self._catalog = catalog
         self._sightings = sightings
@@ -54,7 +63,7 @@ class ProbeWatch(Chore):
         self.notices = tuple(_report_missing_right(sorted(self._forbidden & namespaces)))
         if events != self._sightings.probe_events:
             self._sightings.probe_events = events
-            self._parts.wake()
+            self._wake()
 
     def _list_probed_namespaces(self) -> set[str]:
         namespaces = set()
@@ -66,7 +75,7 @@ class ProbeWatch(Chore):
         return namespaces
 
     def _read_events(self, namespace: str) -> None:
-        self._read_at[namespace] = self._parts.clock()
+        self._read_at[namespace] = self._clock()
         try:
             listed = self._kube.list(EVENT.collection(namespace), field_selector=_SELECTOR).items
         except Forbidden:
@@ -79,7 +88,7 @@ class ProbeWatch(Chore):
             subject = each["involvedObject"]
             pod = self._catalog.cache.get(POD, subject.get("name", ""), namespace)
             event = PodEvent.read(each, pod or {})
-            is_recent = event.reason == "Unhealthy" and self._parts.now() - event.last_at < _RECENT_S
+            is_recent = event.reason == "Unhealthy" and self._now() - event.last_at < _RECENT_S
             is_known = pod is not None and uid_of(pod) == subject.get("uid")
             if pod and is_known and (is_recent or event.is_liveness_kill) and is_about_ready_run(event, pod):
                 found.append((uid_of(pod), event))

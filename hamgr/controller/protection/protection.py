@@ -11,12 +11,16 @@ from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.cib.options import Values
 from hamgr.cluster.membership import UP
 from hamgr.cluster.memo import Memo
-from hamgr.controller.background import Background
-from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.apart import Submit
+from hamgr.controller.chore import Chore
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.protection._permission import Permission
 from hamgr.controller.protection.disk_mover import DiskMover
 from hamgr.controller.protection.diskless import DisklessPods
 from hamgr.controller.protection.failovers import Failovers
+from hamgr.controller.protection.holders import FenceLiveNode
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.node_bars import NodeBars
@@ -29,14 +33,20 @@ from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.unready_dials import UnreadyDials
 from hamgr.controller.protection.view import FailoverView
+from hamgr.controller.round.node_monitor import NodeMonitor
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.signals.kube_events import Note
+from hamgr.controller.standby.images import Images
 from hamgr.controller.standby.kubelet_retries import KubeletRetries
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.fencer.records import FenceRecord
+from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import check_answer
 from hamgr.kube.nodes import FENCED, ready
-from hamgr.kube.objects import name_of
+from hamgr.kube.objects import Kind, Obj, name_of
 from hamgr.kube.pods import node_of
-from hamgr.protection.catalog import Catalog
 from hamgr.protection.recovery_setting import explain_report_only
 from hamgr.protection.workloads import Workload
 from hamgr.store.shared import StoredRecord
@@ -47,39 +57,103 @@ class Protection:
 
     def __init__(
         self,
-        parts: Parts,
-        leader: Leader,
-        catalog: Catalog,
-        background: Background,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        protects_workloads: Callable[[], bool],
+        store_delay_s: Callable[[], float],
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+        fence_live_node: FenceLiveNode,
+        nodes: NodeMonitor,
+        permission: Permission,
+        kube: Kube,
+        images: Images,
+        submit: Submit,
+        tell: Callable[[Note, Kind, Obj], None],
         reached: StoredRecord | None = None,
     ) -> None:
-        """reached: where to keep the connections that worked. Without it, no pod is dialed."""
-        assert background.kube is not None
-        kube = background.kube
-        self._parts = parts
-        self._fences = leader.fences
+        """submit: runs a request to Kubernetes beside the control loop. tell: creates a Kubernetes Event.
+
+        reached: where to keep the connections that worked. Without it, no pod is dialed.
+        """
+        catalog = permission.catalog
+        self._settings = settings
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._fences = fences
         self._catalog = catalog
-        self._images = background.images
-        self._sweeper = TaintSweeper(parts, catalog, kube, background.inquiries.submit)
+        self._images = images
+        self.permission = permission
+        self._sweeper = TaintSweeper(cluster, cluster_state, observations, clock, now, catalog, kube, submit)
 
         # The chores run in threads of their own, and share what they find through the sightings.
         sightings = Sightings()
-        reports = KubeReports(kube, parts.wake)
-        self._retries = KubeletRetries(kube, parts.clock, parts.now)
-        self._bars = NodeBars(parts, kube, catalog, sightings, self._sweeper.find_stale_mount)
-        dials = PodDials(parts, kube, catalog, reached, sightings) if reached else None
+        reports = KubeReports(kube, wake)
+        self._retries = KubeletRetries(kube, clock, now)
+        self._bars = NodeBars(cluster, now, kube, catalog, sightings, self._sweeper.find_stale_mount)
+        dials = (
+            PodDials(settings, cluster_state, observations, wake, clock, now, kube, catalog, reached, sightings)
+            if reached
+            else None
+        )
         replacement = ListedPodReplacement(kube, self._is_back)
-        background.chores += (reports, self._retries, self._bars, ProbeWatch(parts, kube, catalog, sightings))
+        self.chores: list[Chore] = [
+            reports,
+            self._retries,
+            self._bars,
+            ProbeWatch(wake, clock, now, kube, catalog, sightings),
+        ]
         if dials is not None:
-            background.chores += (dials, PodNetworks(parts, kube, catalog.cache, sightings))
-            background.chores.append(UnreadyDials(parts, catalog, sightings))
-        background.chores.append(replacement)
+            self.chores += (
+                dials,
+                PodNetworks(
+                    settings,
+                    cluster_state,
+                    observations,
+                    protects_workloads,
+                    wake,
+                    clock,
+                    kube,
+                    catalog.cache,
+                    sightings,
+                ),
+            )
+            self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
+        self.chores.append(replacement)
 
-        journal = Journal(parts, background.kube_events.tell)
-        mover = DiskMover(kube, catalog.cache, parts.clock)
-        watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
-        self._diskless = DisklessPods(parts, leader, catalog, replacement)
-        self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch, self._diskless)
+        journal = Journal(cluster, cluster_state, recorder, rehearsed, now, catalog, tell)
+        mover = DiskMover(kube, catalog.cache, clock)
+        watch = ServiceWatch(
+            cluster_state, observations, recorder, clock, now, catalog, sightings, dials.wake if dials else lambda: None
+        )
+        self.diskless = DisklessPods(settings, cluster, observations, clock, fences, nodes, permission, replacement)
+        self.failovers = Failovers(
+            settings,
+            cluster,
+            cluster_state,
+            observations,
+            recorder,
+            rehearsed,
+            store_delay_s,
+            clock,
+            now,
+            fences,
+            fence_live_node,
+            nodes,
+            permission,
+            journal,
+            mover,
+            reports,
+            watch,
+            self.diskless,
+        )
         self._overlaps = Overlaps(catalog, journal, watch.ledgers.note_overlap)
         self._known = Memo[set[str]]()
         self._namespaces = Memo[set[str]]()
@@ -88,7 +162,7 @@ class Protection:
 
     def _is_back(self, name: str) -> bool:
         """From any thread. A kubelet that Kubernetes has given up reports to nobody, so its answer does not count."""
-        node = self._parts.observations.node_object(name) or {}
+        node = self._observations.node_object(name) or {}
         return bool(ready(node)) and check_answer(node)
 
     @property
@@ -111,8 +185,8 @@ class Protection:
             return False
         self._sweeper.advance(self._fences.records)
         has_changed = False
-        if self._parts.cluster.file is not None:
-            has_changed |= self._diskless.advance()
+        if self._cluster.file is not None:
+            has_changed |= self.diskless.advance()
             has_changed |= self.failovers.advance()
         has_changed |= self._overlaps.advance()
         waiting = self.failovers.list_waiting_pods()
@@ -136,11 +210,11 @@ class Protection:
 
     def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
-        workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
-        found = [*self._overlaps.findings, *self._diskless.findings, *self._report_taints()]
-        options = self._parts.cluster.options() if workloads else Values({})
-        others = (node for node in self._parts.cluster_state.memberships if node != self._parts.settings.node)
-        view = replace(self.failovers.take_view(), unheard=frozenset(self._parts.observations.list_never_heard(others)))
+        workloads = self._catalog.list_workloads() if self._cluster.file is not None else []
+        found = [*self._overlaps.findings, *self.diskless.findings, *self._report_taints()]
+        options = self._cluster.options() if workloads else Values({})
+        others = (node for node in self._cluster_state.memberships if node != self._settings.node)
+        view = replace(self.failovers.take_view(), unheard=frozenset(self._observations.list_never_heard(others)))
         return partial(self._add_to, workloads, view, options, found)
 
     def _add_to(
@@ -174,7 +248,7 @@ class Protection:
     def _report_taints(self) -> Iterator[Finding]:
         for node in self._sweeper.list_tainted():
             name = name_of(node)
-            if name in self._parts.cluster.nodes and self._parts.cluster_state.membership(name) not in UP:
+            if name in self._cluster.nodes and self._cluster_state.membership(name) not in UP:
                 continue  # the status says that it is down
             if claim := self._sweeper.find_stale_mount(node):
                 until = f"its kubelet has unmounted claim {claim}"

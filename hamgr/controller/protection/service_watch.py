@@ -9,7 +9,8 @@ from math import inf
 import structlog
 
 from hamgr.api.status import Finding
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection._doubts import DOUBT_S, list_probe_events, report_doubts
 from hamgr.controller.protection._ledger import Run
 from hamgr.controller.protection._ledgers import Ledgers
@@ -20,6 +21,7 @@ from hamgr.controller.protection.node_faults import find_node_fault, may_be_cut_
 from hamgr.controller.protection.outage_start import OutageStart, find_service_end
 from hamgr.controller.protection.sightings import Sightings, name_run, name_server
 from hamgr.controller.protection.symptoms import KILL_MARGIN_S
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
@@ -85,12 +87,23 @@ class Interruption:
 class ServiceWatch:
     """Used by the control thread alone. It looks only at workloads that have changed, or are in trouble."""
 
-    def __init__(self, parts: Parts, catalog: Catalog, sightings: Sightings, ask_pods: Callable[[], None]) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        catalog: Catalog,
+        sightings: Sightings,
+        ask_pods: Callable[[], None],
+    ) -> None:
+        self._observations = observations
+        self._now = now
         self._catalog = catalog
         self._ask_pods = ask_pods
         self.sightings = sightings
-        self.ledgers = Ledgers(parts, catalog)
+        self.ledgers = Ledgers(cluster_state, observations, recorder, clock, now, catalog)
         self._checked: tuple[object, ...] = (None,) * 6
         self._sound: dict[str, Workload] = {}  # as they were when they last served
         self._troubled: list[Workload] = []
@@ -141,7 +154,7 @@ class ServiceWatch:
 
     def distrust(self, pod: Obj) -> None:
         """Treat a Ready pod as down, as the last leader did, until this leader has checked it."""
-        self.sightings.inherited = {**self.sightings.inherited, uid_of(pod): self._parts.now()}
+        self.sightings.inherited = {**self.sightings.inherited, uid_of(pod): self._now()}
         self._ask_pods()
 
     def ask(self, pods: frozenset[str]) -> None:
@@ -168,7 +181,7 @@ class ServiceWatch:
         if self.is_known_down(pod) or is_of_job(pod):
             return False
         sightings = self.sightings
-        now = self._parts.now()
+        now = self._now()
         if failure := sightings.unanswered.get(uid_of(pod)):  # the failure may be hamgr's alone
             return bool(failure.excuse) or is_probed(pod) or now - failure.since >= DOUBT_S
         if now - sightings.inherited.get(uid_of(pod), -inf) < _FIRST_LOOK_S:
@@ -191,7 +204,7 @@ class ServiceWatch:
             return ""
         if failure.is_starting:
             return f"pod {name_of(pod)} takes no clients on port {failure.port} yet"
-        if failure.excuse or not find_node_fault(self._parts, self.sightings, node_of(pod), failure.since):
+        if failure.excuse or not find_node_fault(self._observations, self.sightings, node_of(pod), failure.since):
             return ""
         self._cut_off[uid_of(pod)] = name_run(pod)
         return f"pod {name_of(pod)} does not answer on port {failure.port}"
@@ -283,7 +296,7 @@ class ServiceWatch:
         sightings = self.sightings
         for pod in workload.pods:
             has_sign = uid_of(pod) in sightings.unanswered or uid_of(pod) in sightings.probe_events
-            if has_sign or may_be_cut_off(self._parts, sightings, pod):
+            if has_sign or may_be_cut_off(self._observations, sightings, pod):
                 return True
         return False
 
@@ -304,7 +317,7 @@ class ServiceWatch:
             last = services.get(claim)
             server = self._choose_server(users, last)
             if server is None:
-                since = unserved_at.get((workload.id, claim), self._parts.now())
+                since = unserved_at.get((workload.id, claim), self._now())
                 self._unserved_at[workload.id, claim] = since
                 found = self._check_unserved(workload, claim, users, dead_nodes)
                 is_sound = False
@@ -334,14 +347,14 @@ class ServiceWatch:
     def _check_pods(self, workload: Workload, pods: list[Obj], dead_nodes: Collection[str]) -> None:
         """Note the pods that are starting, and the Ready ones that do not serve or may not."""
         for pod in pods:
-            if node_of(pod) not in dead_nodes and (start := find_start(self.sightings, pod, self._parts.now())):
+            if node_of(pod) not in dead_nodes and (start := find_start(self.sightings, pod, self._now())):
                 self.starts[uid_of(pod)] = start
             if not is_serving(pod, dead_nodes):
                 continue
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
             else:
-                self.findings += report_doubts(self._parts, self.sightings, workload, pod)
+                self.findings += report_doubts(self._observations, self._now, self.sightings, workload, pod)
 
     def _choose_server(self, users: list[Obj], last: Service | None) -> Obj | None:
         """Return the pod that has been Ready for longest. One on a dead node counts, since `Outages` follows those."""
@@ -370,7 +383,7 @@ class ServiceWatch:
             last.is_confirmed = True
             last.restarts = max(last.restarts, reached_after)
         last.has_failed |= same is not None and not is_terminating(same)
-        last.end_run(self._parts.now())
+        last.end_run(self._now())
         found = None if is_stranded else self._describe_end(workload, last, same, since)
         last.is_interrupted |= is_stranded or found is not None
         return found
@@ -392,7 +405,7 @@ class ServiceWatch:
             service = services[claim] = Service(pod, None, count_restarts(pod))
         if service.since is None:
             starts = (each.running_since for each in list_servers(pod))
-            service.since = max(filter(None, starts), default=self._parts.now())
+            service.since = max(filter(None, starts), default=self._now())
         service.pod = pod
         service.run = Run.of(pod)
         service.has_failed = False
@@ -411,7 +424,7 @@ class ServiceWatch:
         run = Run.of(pod)
         if run == last.run or run.ready_at < last.run.ready_at:  # this daemon's watch may be behind the last leader's
             return None
-        found_at = min(run.ready_at or inf, self._parts.now())
+        found_at = min(run.ready_at or inf, self._now())
         if run.uid == last.run.uid:
             why = f"pod {run.pod} was {'restarted' if run.restarts > last.run.restarts else 'unready'}"
             start = self._find_start(last, pod) or OutageStart(found_at, f"pod {run.pod} was still unready", False)
@@ -431,7 +444,7 @@ class ServiceWatch:
         if pod is not None and not is_terminating(pod):
             why = self.failed_pods.get(uid_of(pod)) or judge_pod(pod).why or f"pod {name_of(pod)} was restarted"
             return Interruption(workload, frozenset(claims_of(pod)), pod, why, self._find_start(last, pod))
-        return None if self._parts.now() - since < _DELETION_S else self._describe_deletion(workload, last, since)
+        return None if self._now() - since < _DELETION_S else self._describe_deletion(workload, last, since)
 
     def _describe_deletion(self, workload: Workload, service: Service, since: float) -> Interruption:
         """since: when the pod was found gone."""
@@ -454,7 +467,7 @@ class ServiceWatch:
         judged = judge_pod(pod)
         restarts = self.sightings.find_reached_run(pod) if pod and not is_terminating(pod) else None
         is_failing = restarts is not None or judged.state in (PodState.CRASHING, PodState.BLOCKED)
-        if not is_failing and self._parts.now() - since < FIRST_START_S:
+        if not is_failing and self._now() - since < FIRST_START_S:
             return None
         start = OutageStart(since, "it was found without a serving pod", False)
         if pod is None:

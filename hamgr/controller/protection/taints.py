@@ -6,16 +6,18 @@ unmount, so there the taint becomes a preference once it keeps another pod from 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
 
 import structlog
 
 from hamgr.cluster.memo import Memo
+from hamgr.cluster.state import ClusterState
 from hamgr.controller._node_life import NodeLife, read_node_life
 from hamgr.controller.apart import Submit
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.state.cluster import Cluster
 from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Outcome, Protected
 from hamgr.fencer.unfence import isolate_new_node
@@ -50,13 +52,27 @@ log = structlog.get_logger(__name__)
 class TaintSweeper:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, catalog: Catalog, kube: Kube, submit: Submit) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        catalog: Catalog,
+        kube: Kube,
+        submit: Submit,
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._clock = clock
+        self._now = now
         self._catalog = catalog
         self._kube = kube
         self._submit = submit
         self._running: Future[None] | None = None
-        self._due_at = self._soften_at = parts.clock()
+        self._due_at = self._soften_at = clock()
         self._has_isolated = False
         self._tainted = Memo[list[Obj]]()
 
@@ -69,9 +85,9 @@ class TaintSweeper:
         if self._running and not self._running.done():
             return
         new = self._list_new_nodes(records)
-        if self._parts.clock() < self._due_at and (not new or self._has_isolated):
+        if self._clock() < self._due_at and (not new or self._has_isolated):
             return
-        self._due_at = self._parts.clock() + _EVERY_S
+        self._due_at = self._clock() + _EVERY_S
         self._has_isolated = bool(new)
         up = self._list_free_nodes(records, new)
         left = self._list_left(records) if up else {}
@@ -81,8 +97,8 @@ class TaintSweeper:
             self._running = self._submit(partial(self._send, new, back))
             return
         sick = [node for node in up if _was_sick(node, records)]
-        if sick and self._parts.clock() >= self._soften_at:
-            self._soften_at = self._parts.clock() + _SOFTEN_EVERY_S
+        if sick and self._clock() >= self._soften_at:
+            self._soften_at = self._clock() + _SOFTEN_EVERY_S
             self._running = self._submit(partial(self._soften, sick))
 
     def _list_free_nodes(self, records: Sequence[FenceRecord], new: Collection[str]) -> list[Obj]:
@@ -96,7 +112,7 @@ class TaintSweeper:
     def _list_avoided(self, records: Sequence[FenceRecord]) -> Iterator[str]:
         """Yield the sick nodes that must stay closed, because kube-scheduler has yet to see a replacement."""
         for record in records:
-            if record.ended_at and abs(self._parts.now() - record.ended_at) >= _SCHEDULED_S:
+            if record.ended_at and abs(self._now() - record.ended_at) >= _SCHEDULED_S:
                 continue
             left = [record.target.node] if record.reason.code == SICK_NODE else []
             for target in record.target.protected:
@@ -165,9 +181,8 @@ class TaintSweeper:
 
     def _is_up(self, node: Obj) -> bool:
         name = name_of(node)
-        parts = self._parts
-        is_down = read_node_life(parts, name) in NodeLife.EXPELLED
-        return not (is_down and name in parts.cluster.nodes) and bool(ready(node))
+        is_down = read_node_life(self._cluster_state, self._observations, name) in NodeLife.EXPELLED
+        return not (is_down and name in self._cluster.nodes) and bool(ready(node))
 
     def find_stale_mount(self, node: Obj) -> str:
         """Return a claim that the node has lost but may still mount. A new pod there would reuse that mount."""

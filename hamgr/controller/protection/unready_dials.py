@@ -5,11 +5,13 @@ The result only explains an outage. It is kept apart from `PodDials`, whose answ
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.protection.pod_networks import Dial, is_lost
 from hamgr.controller.protection.sightings import Sightings, UnreadyAnswers, name_run
 from hamgr.kube.at_once import AT_ONCE, at_once
@@ -39,9 +41,21 @@ def name_blocking_probe(pod: Obj) -> str:
 
 
 class UnreadyDials(Chore):
-    def __init__(self, parts: Parts, catalog: Catalog, sightings: Sightings, dial: Dial = dial_pod) -> None:
+    def __init__(
+        self,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        wake: Callable[[], None],
+        now: Callable[[], float],
+        catalog: Catalog,
+        sightings: Sightings,
+        dial: Dial = dial_pod,
+    ) -> None:
         super().__init__()
-        self._parts = parts
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._wake = wake
+        self._now = now
         self._catalog = catalog
         self._sightings = sightings
         self._dial = dial
@@ -55,7 +69,7 @@ class UnreadyDials(Chore):
 
         ports = self._find_due_ports(unready)
         results = at_once(lambda each: self._dial(address_of(each[0]), each[1]), ports)
-        now = self._parts.now()
+        now = self._now()
         for (pod, port), heard in zip(ports, results, strict=True):
             run = name_run(pod)
             known = answers.get(uid_of(pod))
@@ -67,10 +81,10 @@ class UnreadyDials(Chore):
 
         if answers != before:
             self._sightings.unready_answers = answers
-            self._parts.wake()
+            self._wake()
 
     def _find_due_ports(self, unready: list[Obj]) -> list[tuple[Obj, int]]:
-        now = self._parts.now()
+        now = self._now()
         blocked = {name_run(pod): pod for pod in unready if self._can_dial(pod) and name_blocking_probe(pod)}
         self._due_at = {run: self._due_at.get(run, now + _FIRST_S) for run in blocked}
         ports = []
@@ -86,7 +100,11 @@ class UnreadyDials(Chore):
 
     def _can_dial(self, pod: Obj) -> bool:
         is_running = any(each.running_since is not None for each in list_servers(pod))
-        return is_running and bool(address_of(pod)) and not (is_terminating(pod) or is_lost(self._parts, node_of(pod)))
+        return (
+            is_running
+            and bool(address_of(pod))
+            and not (is_terminating(pod) or is_lost(self._cluster_state, self._observations, node_of(pod)))
+        )
 
 
 def _add_answer(known: UnreadyAnswers | None, run: str, port: int, now: float) -> UnreadyAnswers:

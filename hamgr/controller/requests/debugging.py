@@ -20,7 +20,6 @@ from hamgr.cib.model import Cib, Clone, Primitive, Resource
 from hamgr.cluster.tree import tree, whole_of
 from hamgr.controller.execution.awaited import LeftOff
 from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.transition import one_action
 from hamgr.executor.operations import Op, OpResult
@@ -44,10 +43,13 @@ _OVERTIME_S = 5.0  # beyond an action's own time-out
 class Debugging:
     """Used by the control thread alone; what its methods return is called in a thread of its own."""
 
-    def __init__(self, parts: Parts, leader: Leader) -> None:
-        self._parts = parts
+    def __init__(self, now: Callable[[], float], leader: Leader) -> None:
+        self._cluster_state = leader.cluster_state
+        self._transitions = leader.resources.transitions
+        self._executor = leader.resources.executor
+        self._now = now
         self._leader = leader
-        self._cluster = parts.cluster
+        self._cluster = leader.cluster
 
     # --- trace -------------------------------------------------------------------------------------------------------
 
@@ -101,20 +103,20 @@ class Debugging:
     def _look(self, order: api.Debug) -> tuple[Op, Future[OpResult]]:
         """A monitor as the cluster has it done there again and again, else a probe. It changes no record."""
         resource = order.resource
-        usual = [op for op in self._parts.executor.recurring() if op.resource == resource and op.task == "monitor"]
+        usual = [op for op in self._executor.recurring() if op.resource == resource and op.task == "monitor"]
         op = next((op for op in usual if order.node in ("", op.node)), None)
         if op is None:
             if not order.node:
                 raise Refusal(f"{resource} runs nowhere: name a node with --node", Exit.USAGE)
             cib = self._cluster.cib()
             states = [history.forget_resource(state, resource) for state in cib.node_states]
-            transition = plan(self._leader.observe().with_states(states)).transition
+            transition = plan(self._leader.resources.observe().with_states(states)).transition
             action = one_action.find(transition, "monitor", resource, order.node)
             if action is None:
                 text = f"{resource} cannot be probed on {order.node}: the node is offline or in maintenance"
                 raise Refusal(text, Exit.UNAVAILABLE)
-            op = self._leader.operation(transition, action)
-        return op, self._parts.executor.look(op)
+            op = self._leader.resources.operation(transition, action)
+        return op, self._executor.look(op)
 
     def _begin(self, order: api.Debug, by: str) -> tuple[Op, Future[OpResult]]:
         """What changes something. Raises Refusal unless the cluster itself might do this, and nothing else, now."""
@@ -124,7 +126,7 @@ class Debugging:
             name = resource if whole is None else whole.id
             text = f"the cluster manages {resource} and would act on it at the same time: first `hamgr unmanage "
             raise Refusal(f"{text}{name}`, afterwards `hamgr manage {name}`", Exit.UNAVAILABLE)
-        if not self._parts.transitions.idle or self._leader.fences.running:
+        if not self._transitions.idle or self._leader.fences.running:
             text = f"the cluster is busy: nothing was done. `hamgr wait`, then {task} {resource} again"
             raise Refusal(text, Exit.UNAVAILABLE)
         planned = plan(self._wished(order))
@@ -142,14 +144,14 @@ class Debugging:
         return self._carry_out(transition, action, by)
 
     def _carry_out(self, transition: Transition, action: GraphAction, by: str) -> tuple[Op, Future[OpResult]]:
-        op = self._leader.operation(transition, action)
-        return op, self._leader.begin_alone(transition, action, f"{by} asked for {one_action.told(action)}")
+        op = self._leader.resources.operation(transition, action)
+        return op, self._leader.resources.begin_alone(transition, action, f"{by} asked for {one_action.told(action)}")
 
     def _wished(self, order: api.Debug) -> Snapshot:
         """The cluster as it is, but for the wish: the resource has that role, it has not failed, and the cluster looks
         after it and all that it lives with."""
         resource, role = order.resource, _ROLES[order.task]
-        overrides = self._parts.cluster_state.overrides.option("maintenance-mode", "false")
+        overrides = self._cluster_state.overrides.option("maintenance-mode", "false")
         whole = whole_of(self._cluster.cib(), resource)
         outer = whole.id if isinstance(whole, Clone) else resource
         for part in () if whole is None else tree(whole):
@@ -159,16 +161,16 @@ class Debugging:
             overrides = overrides.resource_meta(name, "target-role", role)
         if order.node and order.task in ("start", "promote"):
             overrides = overrides.prefer(outer, order.node, "Promoted" if order.task == "promote" else "")
-        snapshot = self._leader.observe().with_overrides(overrides)
+        snapshot = self._leader.resources.observe().with_overrides(overrides)
         return snapshot.with_states(history.clear_failures(state, resource) for state in snapshot.records.member_states)
 
     def _is_managed(self, resource: str) -> bool:
-        work = status.unpack(self._cluster.cib(), int(self._parts.now()))
+        work = status.unpack(self._cluster.cib(), int(self._now()))
         return any(leaf.managed for top in work.resources for leaf in top.leaves() if base_of(leaf.id) == resource)
 
     def _why_not(self, order: api.Debug, cib: Cib) -> str:
         """Why the cluster would not do it."""
-        resource, task, now = order.resource, order.task, int(self._parts.now())
+        resource, task, now = order.resource, order.task, int(self._now())
         there = roles_of(places(self._cluster.cib(), now), [resource])
         on = f" on {order.node}" if order.node else ""
         running = f"{resource} runs on {' and '.join(there)}" if there else f"{resource} runs nowhere"

@@ -14,9 +14,10 @@ from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
+from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.protected import find_protected_target, sample_readiness
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.controller.settings import ControllerSettings
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.fencer.levels import volume
@@ -67,10 +68,28 @@ class Drills:
     """Used by the control thread alone; what its methods return is called in threads of their own."""
 
     def __init__(
-        self, parts: Parts, leader: Leader, kube: Kube | None, store: Store | None, leadership: Leadership | None
+        self,
+        settings: ControllerSettings,
+        cluster_name: str,
+        now: Callable[[], float],
+        leader: Leader,
+        protection: Protection | None,
+        kube: Kube | None,
+        store: Store | None,
+        leadership: Leadership | None,
     ) -> None:
-        self._parts = parts
+        self._settings = settings
+        self._cluster_name = cluster_name
+        self._cluster = leader.cluster
+        self._cluster_state = leader.cluster_state
+        self._observations = leader.observations
+        self._recorder = leader.recorder
+        self._transitions = leader.resources.transitions
+        self._executor = leader.resources.executor
+        self._agents = leader.resources.agents
+        self._now = now
         self._leader = leader
+        self._protection = protection
         self._kube = kube
         self._store = store
         self._leadership = leadership
@@ -83,7 +102,7 @@ class Drills:
         Raises Refusal."""
         if not 0 < order.for_s <= _LONGEST_S:
             raise Refusal(f"cannot observe for {order.for_s:g} s: at most {_LONGEST_S:g} s", Exit.USAGE)
-        executor = self._parts.executor
+        executor = self._executor
 
         def look(tell: Callable[[api.Probed], None]) -> api.Probed:
             probes, told_at = _Probes(), time.monotonic()
@@ -92,7 +111,8 @@ class Drills:
             while time.monotonic() < until:
                 probes.begin(self._questions(), executor.look)
                 time.sleep(_LOOKS_EVERY_S)
-                samples += probes.take() + sample_readiness(self._parts.catalog, self._parts.unserving)
+                samples += probes.take()
+                samples += sample_readiness(self._protection) if self._protection else []
                 if samples and time.monotonic() - told_at >= _TELLS_EVERY_S:
                     tell(api.Probed(tuple(samples)))
                     samples, told_at = [], time.monotonic()
@@ -102,8 +122,8 @@ class Drills:
 
     def _questions(self) -> list[Op]:
         """What is asked, wherever something is monitored: whether a client would be served there. Thread-safe."""
-        monitors = {op.lane: op for op in self._parts.executor.recurring() if op.task == "monitor"}
-        agents, known = self._parts.agents, set(self._parts.agents.names())
+        monitors = {op.lane: op for op in self._executor.recurring() if op.task == "monitor"}
+        agents, known = self._agents, set(self._agents.names())
         able = [op for op in monitors.values() if op.agent in known and _SERVES in agents.get(op.agent).other_actions()]
         return [replace(op, task=_SERVES, interval_ms=0, timeout_ms=_TIMEOUT_MS) for op in able]
 
@@ -113,16 +133,18 @@ class Drills:
         """Make the fault, on a cluster that is whole. Raises Refusal."""
         if order.fault not in FAULTS:
             raise Refusal(f"there is no fault {order.fault!r}: choose from {', '.join(FAULTS)}", Exit.USAGE)
-        protected = find_protected_target(self._parts, order.target)
+        protected = find_protected_target(
+            self._cluster, self._cluster_state, self._observations, self._protection, order.target
+        )
         if protected and order.fault == "container":
             text = f"hamgr does not restart the containers of {order.target}: use `hamgr drill pod {order.target}`"
             raise Refusal(text, Exit.USAGE)
         self._require_whole()
         text = f"{by} has started a drill: {_named(order)}"
-        self._parts.recorder.emit("drill", text, level="warning", by=by, fault=order.fault, target=order.target)
+        self._recorder.emit("drill", text, level="warning", by=by, fault=order.fault, target=order.target)
         if order.fault == "leader":
             return self._end_leader
-        at, why = self._parts.now(), reason("operator", user=f"{by}, in a drill")
+        at, why = self._now(), reason("operator", user=f"{by}, in a drill")
         if protected:  # as after a crash: deleting the pod would test only Kubernetes
             fences = self._leader.fences
             fences.fence_pod(protected, why, by, fences.config.levels_named(protected.node, volume.LEVEL.name))
@@ -142,17 +164,17 @@ class Drills:
         if not doc.nodes or verdict(doc.found):
             told = "; ".join(finding.text for finding in doc.found[:3]) or "its status cannot be read"
             raise Refusal(f"cannot start a drill while the cluster has warnings: {told}", Exit.UNAVAILABLE)
-        if not self._parts.transitions.idle or self._leader.fences.running:
+        if not self._transitions.idle or self._leader.fences.running:
             raise Refusal("cannot start a drill while the cluster is busy: `hamgr wait`", Exit.UNAVAILABLE)
 
     def _end_leader(self) -> api.Struck:
         """This very process, as a crash would: whoever looks after it (systemd, a kubelet) starts it again."""
         threading.Timer(_LAST_WORDS_S, lambda: os.kill(os.getpid(), signal.SIGKILL)).start()
-        return api.Struck(f"hamgrd on {self._parts.settings.node}", time.time() + _LAST_WORDS_S)
+        return api.Struck(f"hamgrd on {self._settings.node}", time.time() + _LAST_WORDS_S)
 
     def _strike_pod(self, order: api.Drill) -> Callable[[], api.Struck]:
-        namespaces = sorted(space for space, resource in self._parts.cluster.homes if resource == order.target)
-        kube, cluster = self._kube, self._parts.cluster_name
+        namespaces = sorted(space for space, resource in self._cluster.homes if resource == order.target)
+        kube, cluster = self._kube, self._cluster_name
         if kube is None or not namespaces:
             raise Refusal(f"{order.target} has no pod: name a resource that runs in one", Exit.USAGE)
 
@@ -193,7 +215,7 @@ class Drills:
     def conclude(self, order: api.EndDrill, by: str) -> api.Done:
         """Put on record how a drill went."""
         level = "info" if order.whole else "error"
-        self._parts.recorder.emit("drill_ended", f"the drill of {by} has ended: {order.text}", level=level, by=by)
+        self._recorder.emit("drill_ended", f"the drill of {by} has ended: {order.text}", level=level, by=by)
         return api.Done()
 
 

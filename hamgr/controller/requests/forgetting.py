@@ -10,8 +10,8 @@ from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.cib.instances import base_of
 from hamgr.cluster.state import SETS
-from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.controller.state.cluster import Cluster
 from hamgr.kube.cache import Cache
 from hamgr.kube.claim_marks import MEMBER, is_copied, read_marks
 from hamgr.kube.errors import NotFound
@@ -21,13 +21,13 @@ from hamgr.store.leadership import Leadership
 
 
 def forget_set(
-    parts: Parts, kube: Kube | None, cache: Cache | None, leadership: Leadership | None, order: api.ForgetSet
+    cluster: Cluster, kube: Kube | None, cache: Cache | None, leadership: Leadership | None, order: api.ForgetSet
 ) -> Callable[[], api.Done]:
     """Return a function for another thread. Both raise Refusal while the record still decides which disk may serve."""
     name = order.resource
     if kube is None or cache is None or leadership is None:
         raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
-    if name in map(base_of, parts.cluster.configured.primitives):
+    if name in map(base_of, cluster.configured.primitives):
         raise Refusal(f"cannot forget {name}: it is in the cluster file", Exit.USAGE)
 
     def is_member(claim: Obj) -> bool:

@@ -30,8 +30,7 @@ from hamgr.clusterfile.naming import add_cluster_name
 from hamgr.controller.disks.inquiry import look
 from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
-from hamgr.controller.requests import sets
+from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.alerts import send_test_alert
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
@@ -40,6 +39,8 @@ from hamgr.controller.requests.orders import Orders, doing
 from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.requests.replacements import Replacements
+from hamgr.controller.requests.sets import SetRequests
+from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.status.checkup import Checkup
 from hamgr.doctor.checks import VOLUME_UNUSABLE
 from hamgr.executor.registry import Registry, UnknownAgent
@@ -56,6 +57,7 @@ from hamgr.kube.nodes import OUT_OF_SERVICE
 from hamgr.masking import hide_url_tokens
 from hamgr.planner.node_set import select_nodes
 from hamgr.planner.published import pack_snapshots
+from hamgr.protection.catalog import Catalog
 from hamgr.store.leadership import Leadership
 from hamgr.store.requests import Request
 from hamgr.store.store import Store
@@ -129,7 +131,11 @@ class RequestHandlers:
 
     def __init__(
         self,
-        parts: Parts,
+        settings: ControllerSettings,
+        cluster_name: str,
+        catalog: Catalog | None,
+        clock: Callable[[], float],
+        now: Callable[[], float],
         leader: Leader,
         kube: Kube | None,
         cache: Cache | None,
@@ -138,47 +144,59 @@ class RequestHandlers:
         status_lags: Callable[[], bool] = bool,
         checkup: Checkup | None = None,
         alerts: AlertSender | None = None,
+        protection: Protection | None = None,
     ) -> None:
         """status_lags: as `Reporter.lags`."""
-        self._parts = parts
+        self._settings = settings
+        self._cluster_name = cluster_name
+        self._executors = leader.executors
+        self._agents = leader.resources.agents
+        self._peers = leader.resources.peers
+        self._catalog = catalog
         self._status_lags = status_lags
         self._checkup = checkup
+        self._protection = protection
         self._prepare = leader.prepare_for_request
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._observations = parts.observations
+        self._cluster = leader.cluster
+        self._cluster_state = leader.cluster_state
+        self._transitions = leader.resources.transitions
+        self._observations = leader.observations
         self._fences = leader.fences
-        self._now = parts.now
+        self._now = now
         self._fence_orders = leader.fence_orders
         self._node_monitor = leader.node_monitor
-        self._start_records = leader.start_records
-        self._waiting = leader.waiting
-        self._refusals = leader.refusals
+        self._start_records = leader.resources.start_records
+        self._waiting = leader.resources.waiting
+        self._refusals = leader.resources.refusals
         self._targets = leader.targets
         self._kube = kube
         self._cache = cache
-        self._doomed = leader.disks.doomed
-        self._start_checks = leader.start_checks
-        self._replacements = Replacements(leader, parts.clock)
+        self._doomed = leader.resources.disks.doomed
+        self._start_checks = leader.resources.start_checks
+        self._replacements = Replacements(leader.resources, clock)
         self._orders = Orders(
-            parts.cluster_state,
-            parts.cluster.cib,
-            leader.observe,
-            parts.now,
-            parts.transitions.reschedule,
-            leader.disks.foreign_uses,
+            leader.cluster_state,
+            leader.cluster.cib,
+            leader.resources.observe,
+            now,
+            leader.resources.transitions.reschedule,
+            leader.resources.disks.foreign_uses,
         )
-        self._recorder = parts.recorder
-        self._debugging = Debugging(parts, leader)
-        self._drills = Drills(parts, leader, kube, store, leadership)
+        self._recorder = leader.recorder
+        self._sets = SetRequests(leader, now)
+        self._debugging = Debugging(now, leader)
+        self._drills = Drills(settings, cluster_name, now, leader, protection, kube, store, leadership)
         self._handlers: Mapping[type[api.Request[Any]], Callable[[Any, str], Reply | Inquiry]] = {
             api.AskDevice: self._ask_device,
             api.Ban: self._ban,
             api.CheckDisks: self._check_file,
             api.Diagnose: self._check_file,
             api.CheckProtection: self._check_protection,
-            api.CheckSwitchover: lambda order, _by: Following(sets.check_switchover(parts, order)),
+            api.CheckSwitchover: lambda order, _by: Following(
+                self._sets.check_switchover(
+                    order,
+                )
+            ),
             api.Cleanup: self._cleanup,
             api.Clear: self._clear,
             api.Confirm: self._confirm,
@@ -186,7 +204,7 @@ class RequestHandlers:
             api.Drill: self._drill,
             api.EndDrill: self._drills.conclude,
             api.Fence: self._fence,
-            api.ForgetSet: lambda order, _by: Inquiry(forget_set(parts, kube, cache, leadership, order)),
+            api.ForgetSet: lambda order, _by: Inquiry(forget_set(leader.cluster, kube, cache, leadership, order)),
             api.ListDevices: self._list_devices,
             api.ListLevels: self._list_levels,
             api.Maintenance: self._maintenance,
@@ -194,20 +212,26 @@ class RequestHandlers:
             api.Move: self._move,
             api.Probe: lambda order, _by: Following(self._drills.probe(order)),
             api.PlanFence: self._plan_fence,
-            api.Reseed: lambda order, by: sets.reseed(parts, order, by),
+            api.Reseed: lambda order, by: self._sets.reseed(
+                order,
+                by,
+            ),
             api.Standby: self._standby,
-            api.Switchover: lambda order, by: sets.switchover(parts, order, by),
+            api.Switchover: lambda order, by: self._sets.switchover(
+                order,
+                by,
+            ),
             api.TargetRole: self._target_role,
             api.Trace: self._trace,
             api.Unfence: self._unfence,
             api.Unprotect: self._unprotect,
             api.AskRest: self._ask_rest,
             api.CheckDrain: self._check_drain,
-            api.ListSnapshots: lambda _order, _by: Inquiry(partial(pack_snapshots, leader.recent_snapshots)),
+            api.ListSnapshots: lambda _order, _by: Inquiry(partial(pack_snapshots, leader.resources.recent_snapshots)),
             api.RemoveOverrides: self._orders.remove,
             api.Restart: self._restart,
             api.SendTestAlert: lambda order, by: Following(
-                lambda _tell: send_test_alert(alerts, parts.settings.presets, order, by)
+                lambda _tell: send_test_alert(alerts, settings.presets, order, by)
             ),
             api.SetAttribute: self._set_attribute,
             api.SetTicket: self._orders.set_ticket,
@@ -243,7 +267,9 @@ class RequestHandlers:
 
     def _fence(self, order: api.Fence, by: str) -> api.FenceBegun:
         name = order.target
-        if target := find_protected_target(self._parts, name):
+        if target := find_protected_target(
+            self._cluster, self._cluster_state, self._observations, self._protection, name
+        ):
             why, levels = self._order(by, "", anyway=order.anyway), self._levels(target.node, order.level)
             return api.FenceBegun(self._fences.fence_pod(target, why, by, levels).id)
         pod = self._pod(name)
@@ -270,9 +296,17 @@ class RequestHandlers:
     def _plan_fence(self, order: api.PlanFence, by: str) -> Inquiry:
         """What `fence` would do; asked of Kubernetes, so it is answered later."""
         name = order.target
-        if (target := find_protected_target(self._parts, name)) is None:
+        if (
+            target := find_protected_target(
+                self._cluster, self._cluster_state, self._observations, self._protection, name
+            )
+        ) is None:
             pod = self._pod(name)
-            target = self._targets.pod(pod) if pod else add_local_resources(self._parts, self._targets.node(name))
+            target = (
+                self._targets.pod(pod)
+                if pod
+                else add_local_resources(self._cluster, self._observations, self._executors, self._targets.node(name))
+            )
         fences, levels = self._fences, self._levels(target.node, order.level)
         return Inquiry(lambda: _as_answer(fences.plan(replace(target, ordered=True), levels)))
 
@@ -377,12 +411,12 @@ class RequestHandlers:
         """Return the file as it would be in force. Raises ConfigError, UnknownAgent."""
         load = partial(load_yaml, filename="the file", agents=Registry().specs(), fence_levels=cluster_file_levels())
         if not (file := load(text)).cluster:
-            file = load(add_cluster_name(text, self._parts.cluster_name))
-        return file.with_presets(self._parts.settings.presets)
+            file = load(add_cluster_name(text, self._cluster_name))
+        return file.with_presets(self._settings.presets)
 
     def _check_protection(self, order: api.CheckProtection, by: str) -> Inquiry:
         records = self._cluster_state.records
-        if self._checkup is None or self._parts.catalog is None:
+        if self._checkup is None or self._catalog is None:
             raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
         file = self._cluster.file or self._load_file(_EMPTY)
         selected = select_nodes(file, records, self._observations.take_inventory(records.memberships))
@@ -458,21 +492,21 @@ class RequestHandlers:
     def _move(self, order: api.Move, by: str) -> api.Constrained:
         self._resource(order.resource)
         self._staying_node(order.node)
-        if not (order.role or order.anyway) and sets.is_replicated(self._parts, order.resource):
+        if not (order.role or order.anyway) and self._sets.is_replicated(order.resource):
             text = (
                 f"all instances of {order.resource} would be stopped for that. Nothing was changed; `--promoted` moves "
                 f"the role, `hamgr ban {order.resource} NODE` the instance there, `--anyway` all of them"
             )
             raise Refusal(text, Exit.USAGE)
-        if order.role == PROMOTED and not order.anyway and sets.is_replicated(self._parts, order.resource):
-            sets.require_successor(self._parts, order.resource, order.node)
+        if order.role == PROMOTED and not order.anyway and self._sets.is_replicated(order.resource):
+            self._sets.require_successor(order.resource, order.node)
         return self._orders.move(order, by)
 
     def _ban(self, order: api.Ban, by: str) -> api.Constrained:
         self._resource(order.resource)
         self._node(order.node)
-        if not (order.role or order.anyway) and sets.is_replicated(self._parts, order.resource):
-            sets.refuse_if_writes_would_wait(self._parts, order.node, order.resource)
+        if not (order.role or order.anyway) and self._sets.is_replicated(order.resource):
+            self._sets.refuse_if_writes_would_wait(order.node, order.resource)
         return self._orders.ban(order, by)
 
     def _clear(self, order: api.Clear, by: str) -> api.Cleared:
@@ -489,7 +523,7 @@ class RequestHandlers:
         wanted = self._cluster_state.overrides.node_attribute(node, "standby", value)
         if order.on and not order.anyway:
             self._orders.refuse_to_part_from_unmanaged(wanted, "`--anyway` forces the other resources to stop")
-            sets.refuse_if_writes_would_wait(self._parts, node)
+            self._sets.refuse_if_writes_would_wait(node)
             self._orders.refuse_beside_foreign_pods(f"the resources on {node}", wanted, "`--anyway` forces the stop")
         self._override(order, by, wanted)
         return api.Done()
@@ -532,7 +566,7 @@ class RequestHandlers:
     def _manage(self, order: api.Manage, by: str) -> api.Overridden:
         resource = self._resource(order.resource)
         if not order.on:
-            sets.refuse_to_unmanage_follower(self._parts, resource)
+            self._sets.refuse_to_unmanage_follower(resource)
         return self._orders.manage(order, by)
 
     def _override(self, order: api.Request[Any], by: str, overrides: Any) -> None:
@@ -541,11 +575,11 @@ class RequestHandlers:
     def _restart(self, order: api.Restart, by: str) -> api.Done:
         name = order.resource
         self._resource(name)
-        is_set = sets.is_replicated(self._parts, name)
+        is_set = self._sets.is_replicated(name)
         stopped = self._cluster_state.overrides.resource_meta(name, "target-role", "Stopped")
         what = f"an instance of {name}" if is_set else name
         self._orders.refuse_beside_foreign_pods(what, stopped, "`hamgr status` warns of it until then")
-        return sets.restart(self._parts, name, by) if is_set else self._orders.restart(order, by)
+        return self._sets.restart(name, by) if is_set else self._orders.restart(order, by)
 
     def _set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         self._node(order.node)
@@ -554,7 +588,7 @@ class RequestHandlers:
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
         fenced = [record.target.node for record in self._fences.running]
         waiting, failed = self._waiting.list_reasons(), self._waiting.failed.values()
-        seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
+        seeded, last = self._sets.being_seeded(), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
         new += self._refusals.news(self._waiting.ordered_at)
         if last is None:  # a cluster file is in force only once nothing is blocked
@@ -581,7 +615,9 @@ class RequestHandlers:
         if order.fault == "node":
             self._node(order.target)
             self._levels(order.target, order.level)
-        elif order.fault != "leader" and not find_protected_target(self._parts, order.target):
+        elif order.fault != "leader" and not find_protected_target(
+            self._cluster, self._cluster_state, self._observations, self._protection, order.target
+        ):
             self._resource(order.target)
         return Inquiry(self._drills.strike(order, by))
 
@@ -608,7 +644,7 @@ class RequestHandlers:
         for top in self._cluster.configuration.resources:
             if name in {resource.id for resource in tree(top)}:
                 return name
-        workloads = [each.id for each in self._parts.catalog.list_workloads()] if self._parts.catalog else []
+        workloads = [each.id for each in self._catalog.list_workloads()] if self._catalog else []
         raise Refusal(explain_unknown_resource(name, self._ids(), workloads), Exit.NO_OBJECT)
 
     def _primitives_of(self, name: str) -> list[Primitive]:

@@ -9,7 +9,7 @@ from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.controller.leader import Leader
+from hamgr.controller.engine import ResourceEngine
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.planner.eligibility.templates import TemplateFit
 from hamgr.planner.placement.assembly import Assembler
@@ -28,10 +28,10 @@ class ChecksPending(Exception):
 class Replacements:
     """Used by the control thread alone."""
 
-    def __init__(self, leader: Leader, clock: Callable[[], float]) -> None:
-        self._observe = leader.observe
-        self._checks = leader.start_checks
-        self._disks = leader.disks
+    def __init__(self, resources: ResourceEngine, clock: Callable[[], float]) -> None:
+        self._observe = resources.observe
+        self._checks = resources.start_checks
+        self._disks = resources.disks
         self._clock = clock
         self._pending: dict[object, tuple[float, tuple[GraphAction, ...]]] = {}  # by request: since when, for what
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from math import inf
 
@@ -14,15 +14,22 @@ from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import MISMATCH, read_bars
 from hamgr.cluster.pod_specs import find_obstacles
 from hamgr.cluster.records import Records
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.executors import Executors
+from hamgr.controller.nodes.node_index import NodeFacts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.transition.current import Transitions
+from hamgr.kube.occupancy import Occupancy
 from hamgr.planner.eligibility.templates import TemplateFit
-from hamgr.planner.facts import Facts, NodeFacts, Rejection
+from hamgr.planner.facts import Facts, Rejection
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.placement.containment import find_backed_off
-from hamgr.planner.snapshot import Activity
+from hamgr.planner.snapshot import Activity, take_snapshot
 
 _FORECAST_EVERY_S, _LONGEST_PAUSE_S = 1.0, 10.0
 _SHARE = 0.02  # of the control thread's time, at most
@@ -33,18 +40,35 @@ log = structlog.get_logger(__name__)
 class FactGatherer:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, disks: Disks, waiting: Waiting, fences: Fences) -> None:
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        executors: Executors,
+        transitions: Transitions,
+        read_occupancy: Callable[[], Occupancy],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        disks: Disks,
+        waiting: Waiting,
+        fences: Fences,
+    ) -> None:
         self._fences = fences
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._observations = parts.observations
-        self._executors = parts.executors
-        self._now = parts.now
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._observations = observations
+        self._executors = executors
+        self._now = now
         self._waiting = waiting
         self._disks = disks
-        self._parts = parts
-        self._assembler = Assembler(parts.settings.node)
+        self._cluster_name = cluster_name
+        self._read_occupancy = read_occupancy
+        self._clock = clock
+        self._assembler = Assembler(settings.node)
         self._nodes: dict[str, NodeFacts] = {}
         self._workloads: object = {}
         self._template_facts: object = None
@@ -91,19 +115,21 @@ class FactGatherer:
         if seen == self._template_facts and self._judged_records in (None, records):
             return
         self._template_facts = seen
-        fit = TemplateFit(self._assembler.build_situation(self._cluster.take_snapshot(Activity(facts=self.gather(())))))
+        fit = TemplateFit(
+            self._assembler.build_situation(take_snapshot(self._cluster, Activity(facts=self.gather(()))))
+        )
         self._judged_records, disks.misfits = records if fit.depends_on_records else None, fit.find_misfits()
         if set(read_bars(fit.list_excluded())) != {rule for rule in records.rules if rule.code == MISMATCH}:
             self._transitions.reschedule("node eligibility has changed (labels, node affinity of templates or volumes)")
 
     def _watch_other_pods(self) -> None:
-        parts, rejections = self._parts, self._waiting.rejections
-        if parts.clock() >= self._forecast_due_at:
-            began = parts.clock()
-            question = parts.read_occupancy(), parts.cluster_name, self._cluster.configured
+        rejections = self._waiting.rejections
+        if self._clock() >= self._forecast_due_at:
+            began = self._clock()
+            question = self._read_occupancy(), self._cluster_name, self._cluster.configured
             found = self._forecast.of(question, lambda: find_obstacles(*question))
-            self._forecast_due_at = parts.clock() + max(
-                _FORECAST_EVERY_S, min((parts.clock() - began) / _SHARE, _LONGEST_PAUSE_S)
+            self._forecast_due_at = self._clock() + max(
+                _FORECAST_EVERY_S, min((self._clock() - began) / _SHARE, _LONGEST_PAUSE_S)
             )
             old, new = ({(name, node) for name in each for node in each[name]} for each in (self._obstacles, found))
             self._obstacles = found
@@ -119,7 +145,7 @@ class FactGatherer:
             self._transitions.ask_again("a node may admit a pod again")
 
     def _watch_first_pods(self) -> None:
-        disks, now = self._disks, self._parts.clock()
+        disks, now = self._disks, self._clock()
         seen = self._cluster.configuration, self._workloads, disks.count_changes()
         before, self._new_instances = self._new_instances, self._unbound.of(seen, disks.list_unbound)
         if self._new_instances is before and not (before and now >= self._first_pods_due_at):
@@ -127,7 +153,7 @@ class FactGatherer:
         self._first_pods_due_at, found = now + _FORECAST_EVERY_S, self._first_pods
         self._first_pods = ()
         if self._new_instances:
-            self._first_pods = disks.forecast_first_pods(self._new_instances, self._parts.read_occupancy())
+            self._first_pods = disks.forecast_first_pods(self._new_instances, self._read_occupancy())
         if found != self._first_pods:
             self._transitions.ask_again("the nodes that would admit a new instance have changed")
 

@@ -7,7 +7,7 @@ are lost, as with a zone, the agent deletes that pod itself. Disks and power sta
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass
 from math import inf
@@ -18,14 +18,20 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cluster.isolation import find_isolated, list_proof_sets, list_routers, list_unrelated_nodes
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.fencing.results import FenceResults
-from hamgr.controller.parts import Parts
 from hamgr.controller.round.replica_queries import build_query, list_sets_with_action
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.state.peers import Peers
+from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.followers import found_in_role
 from hamgr.controller.transition.refusals import Refusals
+from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import ISOLATE, ISOLATED, PARTING, PRIMARY, PROMOTED, UNFENCED, UNPROMOTED, WITNESS, Peer
 from hamgr.fencer.records import Phase
 
@@ -50,8 +56,33 @@ class _Attempt:
 class Isolations:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences, refusals: Refusals) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        leader_id: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        executor: Executor,
+        agents: Registry,
+        peers: Peers,
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+        refusals: Refusals,
+    ) -> None:
+        self._leader_id = leader_id
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._recorder = recorder
+        self._transitions = transitions
+        self._executor = executor
+        self._agents = agents
+        self._peers = peers
+        self._wake = wake
+        self._clock = clock
+        self._now = now
         self._fences = fences
         self._refusals = refusals
         self._attempts: dict[tuple[str, str], _Attempt] = {}  # by primary and fence
@@ -62,7 +93,7 @@ class Isolations:
         fences = {record.id for record in self._fences.running_of(node)}
         if any(attempt.answer is not None and attempt.node == node for attempt in self._attempts.values()):
             return True
-        return bool(fences) and any(node == where for _, where in find_isolated(self._parts.cluster_state.records))
+        return bool(fences) and any(node == where for _, where in find_isolated(self._cluster_state.records))
 
     def advance(self) -> None:
         """Request the proofs that are due, and record those that have come."""
@@ -77,7 +108,7 @@ class Isolations:
 
     def list_findings(self) -> Iterator[Finding]:
         """Say why no replica takes over from a primary whose fence has not ended."""
-        clones = self._parts.cluster.configured.clones if self._attempts else {}
+        clones = self._cluster.configured.clones if self._attempts else {}
         for (instance, _), attempt in self._attempts.items():
             if attempt.obstacle and (clone := clones.get(base_of(instance))):
                 text = (
@@ -96,7 +127,9 @@ class Isolations:
         candidates = self._list_candidates(self._find_fences(_BEFORE_DELETION))
         due = {(replica.instance, fence): replica for fence, _, replica in candidates}
         for key in sorted(due.keys() - self._warned):
-            self._parts.executor.look(build_query(self._parts, due[key], WITNESS, _TIMEOUT_MS, {PARTING: "true"}))
+            self._executor.look(
+                build_query(self._cluster, self._agents, due[key], WITNESS, _TIMEOUT_MS, {PARTING: "true"})
+            )
         self._warned = set(due)
 
     def _find_fences(self, phases: tuple[Phase, ...]) -> dict[str, str]:
@@ -104,13 +137,13 @@ class Isolations:
             record.target.node: record.id
             for record in self._fences.running
             if record.target.pods is None and record.phase in phases
-            if self._parts.cluster_state.membership(record.target.node) is MembershipState.LOST
+            if self._cluster_state.membership(record.target.node) is MembershipState.LOST
         }
 
     def _find_held(self) -> dict[str, str]:
-        run, found = self._parts.transitions.last, {}
+        run, found = self._transitions.last, {}
         for node in (action.node for action in (run.actions if run else ()) if action.task == "stonith"):
-            is_lost = self._parts.cluster_state.membership(node) is MembershipState.LOST
+            is_lost = self._cluster_state.membership(node) is MembershipState.LOST
             why = self._fences.refusal(node) if is_lost and not self._fences.running_of(node) else None
             if why is not None and why.code in _MANY_LOST:
                 found[node] = _HELD
@@ -118,9 +151,8 @@ class Isolations:
 
     def _list_candidates(self, fences: Mapping[str, str]) -> Iterator[tuple[str, Peer, Peer]]:
         """Yield the id of the fence, the primary and the replica to ask. fences: their ids, by node."""
-        parts = self._parts
-        for resource in list_sets_with_action(parts, ISOLATE) if fences else ():
-            peers = [peer for peer in parts.peers.of(resource) if peer.instance in parts.cluster.configured.primitives]
+        for resource in list_sets_with_action(self._cluster, self._agents, ISOLATE) if fences else ():
+            peers = [peer for peer in self._peers.of(resource) if peer.instance in self._cluster.configured.primitives]
             replica = next((peer for peer in peers if peer.role == UNPROMOTED and not peer.lost), None)
             for peer in (each for each in peers if each.role == PROMOTED and each.node in fences):
                 if replica is not None and self._is_stopped(peer.instance, peer.node):
@@ -128,16 +160,15 @@ class Isolations:
 
     def _is_stopped(self, resource: str, node: str) -> bool:
         """Return whether the plan stops it, which it does not if it is unmanaged."""
-        actions = () if self._parts.transitions.last is None else self._parts.transitions.last.actions
+        actions = () if self._transitions.last is None else self._transitions.last.actions
         return any((action.task, action.resource, action.node) == ("stop", resource, node) for action in actions)
 
     def _advance_attempt(self, attempt: _Attempt, primary: Peer, replica: Peer, *, is_held: bool) -> None:
-        parts = self._parts
-        if attempt.answer is None and parts.clock() >= attempt.due:
+        if attempt.answer is None and self._clock() >= attempt.due:
             meta = {PRIMARY: primary.instance} | ({UNFENCED: "true"} if is_held else {})
-            query = build_query(parts, replica, ISOLATE, _TIMEOUT_MS, meta)
-            attempt.answer = parts.executor.look(query)
-            attempt.answer.add_done_callback(lambda _answer: parts.wake())
+            query = build_query(self._cluster, self._agents, replica, ISOLATE, _TIMEOUT_MS, meta)
+            attempt.answer = self._executor.look(query)
+            attempt.answer.add_done_callback(lambda _answer: self._wake())
         if attempt.answer is None or not attempt.answer.done():
             return
         result, attempt.answer, attempt.due = attempt.answer.result(), None, inf
@@ -146,45 +177,48 @@ class Isolations:
         elif result.rc is Ocf.ERR_UNIMPLEMENTED:
             attempt.obstacle = result.reason
         else:
-            attempt.due, attempt.pause_s = parts.clock() + attempt.pause_s, min(2 * attempt.pause_s, _LONGEST_PAUSE_S)
+            attempt.due, attempt.pause_s = self._clock() + attempt.pause_s, min(2 * attempt.pause_s, _LONGEST_PAUSE_S)
             if result.reason != attempt.obstacle:
                 attempt.obstacle = result.reason
                 text = f"no replica is promoted before the fence of {primary.node} ends: {result.reason}"
-                parts.recorder.emit("not_isolated", text, node=primary.node, resource=primary.instance)
+                self._recorder.emit("not_isolated", text, node=primary.node, resource=primary.instance)
 
     def _record_proof(self, primary: Peer, proof: str) -> None:
         """The instance loses its role, but counts as running, with its disk, until the fence ends."""
-        parts, name, node = self._parts, primary.instance, primary.node
-        configured, state = parts.cluster.configured, parts.cluster_state.state(node)
-        call_id, agent = parts.cluster_state.next_call_id(), configured.primitives[name].agent
-        demotion = Result(name, agent, "demote", node, call_id=call_id, last_rc_change=int(parts.now()))
+        name = primary.instance
+        node = primary.node
+        configured, state = self._cluster.configured, self._cluster_state.state(node)
+        call_id, agent = self._cluster_state.next_call_id(), configured.primitives[name].agent
+        demotion = Result(name, agent, "demote", node, call_id=call_id, last_rc_change=int(self._now()))
         found = found_in_role(demotion, Ocf.OK.value, history.last_start(state, name))
         state = history.record_result(history.forget_recurring_of(state, name), found)
-        parts.cluster_state.set_state(history.set_attributes(state, {f"{ISOLATED}{name}": proof or "yes"}))
-        routers = list_routers(configured, parts.cluster.agents, base_of(name))
-        FenceResults(parts, self._fences).record_released(node, routers)
+        self._cluster_state.set_state(history.set_attributes(state, {f"{ISOLATED}{name}": proof or "yes"}))
+        routers = list_routers(configured, self._cluster.agents, base_of(name))
+        FenceResults(self._leader_id, self._cluster, self._cluster_state, self._now).record_released(node, routers)
         text = f"{name} on {node} can acknowledge no more writes: {proof}"
-        parts.recorder.emit("isolated", text, node=node, resource=name)
-        parts.transitions.reschedule(f"{name} is isolated")
+        self._recorder.emit("isolated", text, node=node, resource=name)
+        self._transitions.reschedule(f"{name} is isolated")
 
     def _release_routers(self) -> None:
         """Record the stop of a set's Services on lost nodes that hold nothing else of it. They run nothing there."""
-        parts, run = self._parts, self._parts.transitions.run
-        configured, state = parts.cluster.configured, parts.cluster_state
+        run = self._transitions.run
+        configured, state = self._cluster.configured, self._cluster_state
         for name in list_proof_sets(configured) if run is not None and run.awaits_fence else ():
             for node in list_unrelated_nodes(configured, state.records, name):
                 active = {each.id for each in state.state(node).resources if history.may_run(each)}
-                routers = (each for each in list_routers(configured, parts.cluster.agents, name) if each.id in active)
+                routers = (each for each in list_routers(configured, self._cluster.agents, name) if each.id in active)
                 if stopped := [each for each in routers if self._is_stopped(each.id, node)]:
-                    FenceResults(parts, self._fences).record_released(node, stopped)
-                    parts.transitions.reschedule(f"the Services of {name} need no fence of {node}")
+                    FenceResults(self._leader_id, self._cluster, self._cluster_state, self._now).record_released(
+                        node, stopped
+                    )
+                    self._transitions.reschedule(f"the Services of {name} need no fence of {node}")
 
     def _retry_refused_promotions(self) -> None:
         """A refusal is otherwise retried after its transition, which lasts as long as the fence."""
-        parts, run = self._parts, self._parts.transitions.run
+        run = self._transitions.run
         if run is None or not run.awaits_fence or run.operations:
             return
-        configured, records = parts.cluster.configured, parts.cluster_state.records
+        configured, records = self._cluster.configured, self._cluster_state.records
         passes_fence = any(list_unrelated_nodes(configured, records, name) for name in list_proof_sets(configured))
         if (passes_fence or find_isolated(records)) and self._refusals.take_due():
-            parts.transitions.reschedule("retrying a refused promotion")
+            self._transitions.reschedule("retrying a refused promotion")

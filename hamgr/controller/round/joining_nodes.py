@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from hamgr.cluster.memo import Memo
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.disks.disks import Disks
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.kube.occupancy import Occupancy
 from hamgr.planner.facts import Facts
 from hamgr.planner.new_nodes import find_new_nodes
 
@@ -12,19 +18,35 @@ from hamgr.planner.new_nodes import find_new_nodes
 class JoiningNodes:
     """Used by the control thread alone. invited: the chosen nodes, until they are on record."""
 
-    def __init__(self, parts: Parts, disks: Disks) -> None:
-        self._parts, self._disks = parts, disks
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        is_light: bool,
+        read_occupancy: Callable[[], Occupancy],
+        disks: Disks,
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._recorder = recorder
+        self._is_light = is_light
+        self._read_occupancy = read_occupancy
+        self._disks = disks
         self._found = Memo[dict[str, list[str]]]()
         self.invited: frozenset[str] = frozenset()
 
     def invite(self) -> bool:
         """Return whether a node was chosen. It is one at a time, because that may serve several instances."""
-        parts, disks, cluster = self._parts, self._disks, self._parts.cluster
-        if not (parts.is_light and cluster.file and cluster.file.admits_any_node and cluster.configured.unique):
+        disks = self._disks
+        cluster = self._cluster
+        if not (self._is_light and cluster.file and cluster.file.admits_any_node and cluster.configured.unique):
             self.invited = frozenset()
             return False
-        index, workloads = parts.observations.read_nodes(), disks.describe_workloads()
-        self.invited = self.invited.difference(parts.cluster_state.records.memberships) & index.ready
+        index, workloads = self._observations.read_nodes(), disks.describe_workloads()
+        self.invited = self.invited.difference(self._cluster_state.records.memberships) & index.ready
 
         def find() -> dict[str, list[str]]:
             facts = Facts(index.facts, workloads, disks.describe_claims())
@@ -32,11 +54,11 @@ class JoiningNodes:
 
         seen = cluster.configuration, index.facts, index.ready, workloads, disks.count_changes()
         for instance, nodes in self._found.of(seen, find).items():
-            if real := list(filter(parts.observations.can_judge, nodes)):
-                occupancy = parts.read_occupancy()
+            if real := list(filter(self._observations.can_judge, nodes)):
+                occupancy = self._read_occupancy()
                 node = max(real, key=lambda name: occupancy.count_free(name)["memory"])
                 self.invited |= {node}
                 text = f"node {node} joins without a hamgrd, because {instance} has no other node without a cordon"
-                parts.recorder.emit("node_invited", text, node=node)
+                self._recorder.emit("node_invited", text, node=node)
                 return True
         return False

@@ -7,9 +7,15 @@ from math import inf
 
 from hamgr.api.status import some_of
 from hamgr.cluster.membership import MembershipState
-from hamgr.cluster.removal import running_on, why_kept
+from hamgr.cluster.present import running_on
+from hamgr.cluster.removal import why_kept
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.transition.current import Transitions
 from hamgr.kube.objects import Obj, name_of
 from hamgr.kube.pods import node_of
 from hamgr.planner.node_set import WATCHED_ONLY
@@ -21,28 +27,44 @@ _LOOK_EVERY_S = 1.0
 class LeavingNodes:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences) -> None:
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        catalog: Catalog | None,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        fences: Fences,
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
         self._fences = fences
-        self._observations = parts.observations
-        self._recorder = parts.recorder
-        self._now: Callable[[], float] = parts.now
+        self._observations = observations
+        self._recorder = recorder
+        self._now: Callable[[], float] = now
         self._announced: tuple[str, ...] = ()
-        self._parts = parts
+        self._settings = settings
+        self._transitions = transitions
+        self._catalog = catalog
+        self._clock = clock
         self._holders: frozenset[str] = frozenset()  # of protected disks and pods
         self._looked_at = -inf
 
     def follow_disks(self) -> list[str]:
         """Return the nodes that must be put on record for their protected disks, and let go of those without any."""
-        parts, file, catalog = self._parts, self._cluster.file, self._parts.catalog
-        if file is None or catalog is None or parts.clock() - self._looked_at < _LOOK_EVERY_S:
+        file = self._cluster.file
+        catalog = self._catalog
+        if file is None or catalog is None or self._clock() - self._looked_at < _LOOK_EVERY_S:
             return []
-        self._looked_at = parts.clock()
+        self._looked_at = self._clock()
         diskless = set(map(node_of, self._list_diskless_pods(catalog))) - {""}
         before, self._holders = self._holders, frozenset(each.node for each in catalog.list_placements()) | diskless
         if (before - self._holders).intersection(self._cluster.leaving):
-            parts.transitions.ask_again("a node holds no protected disk any more")
+            self._transitions.ask_again("a node holds no protected disk any more")
         unknown = self._holders.difference(self._cluster.nodes) if file.admits_any_node else frozenset()
         return sorted(filter(self._observations.can_judge, unknown))
 
@@ -81,12 +103,12 @@ class LeavingNodes:
                 self._recorder.emit("node_forgotten", f"node {node} {what}", node=node)
 
     def _list_diskless_pods(self, catalog: Catalog) -> list[Obj]:
-        settings = self._parts.settings
+        settings = self._settings
         return catalog.list_diskless_pods(with_dns=settings.replaces_dns, deployments=settings.replaced_deployments)
 
     def why_kept(self, node: str) -> str:
         """Why a leaving node cannot be forgotten yet; empty: it can."""
-        if (catalog := self._parts.catalog) is not None:
+        if (catalog := self._catalog) is not None:
             if not catalog.is_complete:
                 return "hamgr has not read the protected workloads yet"
             if names := [each.name for each in catalog.list_placements(node)]:

@@ -1,20 +1,21 @@
-"""The roll call of each round: what is seen of every node is gathered, and `membership` judges who takes part."""
+"""Gathers what is seen of every node in each round, and has `verdict.py` judge which nodes are up."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import Protocol
 
 from hamgr.api.status import Finding
-from hamgr.cluster.local_proofs import list_unstopped
-from hamgr.cluster.membership import UP, Limits, MembershipState, NodeView, judge_all
-from hamgr.controller.disks.timing import DiskTiming
-from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.cluster.membership import UP, MembershipState
+from hamgr.cluster.state import ClusterState
+from hamgr.controller._node_life import NodeLife, read_node_life
+from hamgr.controller.nodes.executors import Executors
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.nodes.verdict import Limits, NodeView, judge_all
 from hamgr.controller.round.silent_nodes import SilentNodes
-from hamgr.controller.round.witnesses import Witnesses
-from hamgr.fencer.level_table import spec_of
-from hamgr.kube.pods import node_of
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
 from hamgr.planner.node_set import WATCHED_ONLY
 
 _ASK_AGAIN_S = 1.0
@@ -26,24 +27,82 @@ class _Unconfirmed:
     """The record of a node that has lost its hamgrd and is only presumed alive. Its existence is all that it says."""
 
 
-class NodeMonitor:
-    """Who is there, and since when not. Used by the control thread alone."""
+class NodeFences(Protocol):
+    """What the fences mean for a node's state. `hamgr.controller.fencing.fences.Fences` implements this."""
 
-    def __init__(self, parts: Parts, fences: Fences, settled: Callable[[], bool], timing: DiskTiming) -> None:
-        """settled: as in `Leader`."""
-        self._parts = parts
-        self._cluster_state = parts.cluster_state
-        self._observations = parts.observations
-        self._executor = parts.executor
-        self._executors = parts.executors
+    def follow_fenced_nodes(self, fenced: Iterable[str], returning: Iterable[str]) -> None: ...
+
+    def cleared(self, node: str) -> bool: ...
+
+    def is_fencing(self, node: str) -> bool: ...
+
+    def is_taking_node(self, node: str) -> bool: ...
+
+    def find_switch_off(self, node: str) -> SwitchOff | None: ...
+
+
+class SwitchOff(Protocol):
+    """A fence that has proved a node off."""
+
+    @property
+    def id(self) -> str: ...
+
+    def covers_boot(self, boot_id: str) -> bool: ...
+
+
+class ResourceSigns(Protocol):
+    """What resources show of their nodes. `hamgr.controller.round.witnesses.Witnesses` implements this."""
+
+    def measure_unheard_s(self, node: str) -> float | None: ...
+
+    def ask_monitors(self, node: str) -> None: ...
+
+    def may_run_on(self, node: str) -> bool: ...
+
+    def ask(self, unheard: Collection[str]) -> None: ...
+
+    def speak_for(self, node: str) -> bool: ...
+
+
+class ProtectedPods(Protocol):
+    """Where protected workloads run. `hamgr.protection.catalog.Catalog` implements this."""
+
+    def has_workloads(self) -> bool: ...
+
+    def has_pod_on(self, node: str) -> bool: ...
+
+
+class NodeMonitor:
+    """Knows which nodes are up, and since when the others are not. Used by the control thread alone."""
+
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        executors: Executors,
+        clock: Callable[[], float],
+        fences: NodeFences,
+        silent_nodes: SilentNodes,
+        resources: ResourceSigns,
+        protected: ProtectedPods | None,
+        settled: Callable[[], bool],
+    ) -> None:
+        """settled: whether the leader has seen the store for long enough to believe that a missing member is silent."""
+        self._settings = settings
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._executors = executors
         self._fences = fences
-        self._transitions = parts.transitions
-        self._lease_age_s = parts.settings.lease_age_s
-        self._clock = parts.clock
+        self._lease_age_s = settings.lease_age_s
+        self._clock = clock
         self._settled = settled
-        self._witnesses = Witnesses(parts)
-        self.silent_nodes = SilentNodes(parts, timing)
-        self._began = parts.clock()
+        self._resources = resources
+        self._protected = protected
+        self.silent_nodes = silent_nodes
+        self._began = clock()
         self._down_since: dict[str, float] = {}  # when each node last went down, in monotonic seconds
         self._unconfirmed_since: dict[str, float] = {}  # an earlier leader's records count from `_began`
 
@@ -58,9 +117,7 @@ class NodeMonitor:
         names = [name for name in names if name not in unchanged]
         fenced = [name for name in names if memberships.get(name) is MembershipState.FENCED]
         returning = [name for name in fenced if self.shows_life(name)]
-        self._fences.look_for_returns(returning)
-        self._fences.go_on_with_leftovers(fenced)
-        self._fences.start_stopped_machines()
+        self._fences.follow_fenced_nodes(fenced, returning)
         cleared = {name for name in returning if self._fences.cleared(name)}
         observations = {name: self._view(name, voters, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
@@ -68,7 +125,7 @@ class NodeMonitor:
         changes = {
             node: (before, now)
             for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
-            if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
+            if now is not MembershipState.LOST or not self._resources.speak_for(node)
             if before is not MembershipState.LOST or not stays_lost(node)
         }
         for node, (before, now) in changes.items():
@@ -86,15 +143,16 @@ class NodeMonitor:
             if node in self._observations.members or self._observations.renewed_within(node, for_s):
                 self._cluster_state.unconfirmed.delete(node)
         lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
-        may_return = {node for node in lost if not (observations[node].deleted or self._is_fencing(node))}
+        may_return = {node for node in lost if not (observations[node].deleted or self._fences.is_fencing(node))}
         awaited = self.silent_nodes.find_awaited(may_return)
         return {node: change for node, change in changes.items() if node not in awaited}
 
     def list_findings(self) -> Iterator[Finding]:
         """Report the nodes that may be down, though they are not lost yet."""
         yield from self.silent_nodes.list_findings()
-        presumed = set(self._observations.list_presumed_members() if self._parts.protects_workloads else ())
-        for node in self._parts.cluster.nodes:
+        has_workloads = self._protected is not None and self._protected.has_workloads()
+        presumed = set(self._observations.list_presumed_members() if has_workloads else ())
+        for node in self._cluster.nodes:
             if text := self._explain_doubt(node, presumed):
                 yield Finding("member-gone", text, node=node)
 
@@ -108,19 +166,31 @@ class NodeMonitor:
                 return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
             if (self._observations.late_s(node) or 0.0) > _WARN_LATE_S and self._has_protected_pod(node):
                 return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
-        if node in presumed and node != self._parts.settings.node:
+        if node in presumed and node != self._settings.node:
             return f"the leader has just started, and has not heard {node} yet"
         return ""
 
     def _has_protected_pod(self, node: str) -> bool:
-        if (catalog := self._parts.catalog) is None:
-            return False
-        return bool(catalog.list_placements(node)) or node in map(node_of, catalog.list_diskless_pods(with_dns=False))
+        return self._protected is not None and self._protected.has_pod_on(node)
+
+    def list_dead_nodes(self) -> frozenset[str]:
+        """Return the nodes whose pods serve nobody, whatever their status says."""
+        down = (node for node, state in self._cluster_state.memberships.items() if state not in UP)
+        return frozenset(
+            node
+            for node in down
+            if read_node_life(self._cluster_state, self._observations, node, self.is_alive) in NodeLife.DEAD
+        )
+
+    def list_fenced_nodes(self) -> set[str]:
+        """Return the lost nodes whose fence has begun or ended, so that the guards have been passed."""
+        down = ((node, state) for node, state in self._cluster_state.memberships.items() if state not in UP)
+        return {node for node, state in down if state is MembershipState.FENCED or self._fences.is_taking_node(node)}
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
         up = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
-        self._witnesses.ask([node for node in up if not self._observations.is_heard(node)])
+        self._resources.ask([node for node in up if not self._observations.is_heard(node)])
 
     def note_down(self, node: str) -> None:
         """The node is lost, fenced or offline from now on."""
@@ -128,11 +198,11 @@ class NodeMonitor:
 
     def _view(self, node: str, others: set[str], *, cleared: bool) -> NodeView:
         """What is seen of a node; where its Lease is late, what runs there is asked for a sign of life."""
-        heard_s = self._executor.heard_s(node)
+        heard_s = self._resources.measure_unheard_s(node)
         if self._observations.late_s(node) is not None and (heard_s is None or heard_s > _ASK_AGAIN_S):
-            self._executor.poke_node(node)
+            self._resources.ask_monitors(node)
         membership = self._cluster_state.membership(node)
-        renewed = membership not in UP and self.shows_life(node) and not self._is_fencing(node)
+        renewed = membership not in UP and self.shows_life(node) and not self._fences.is_fencing(node)
         was_member = membership is MembershipState.MEMBER
         view = self._observations.of(
             node, others=others, was_member=was_member, cleared=cleared, heard_s=heard_s, renewed=renewed
@@ -144,12 +214,8 @@ class NodeMonitor:
         return replace(view, member=view.member and self._is_there(node), executor=executor, emptied=emptied)
 
     def _is_emptied(self, node: str) -> bool:
-        if node not in self._executors.emptied or self._is_fencing(node):
-            return False
-        running = (action for run in self._transitions.all for action in run.operations)
-        if any(action.node == node and action.task == "monitor" for action in running):
-            return False  # a probe has not answered, so somebody else may have started that resource there
-        return not list_unstopped(self._cluster_state.state(node))
+        is_emptied = node in self._executors.emptied and not self._fences.is_fencing(node)
+        return is_emptied and not self._resources.may_run_on(node)
 
     def _is_classic(self, node: str) -> bool:
         """Whether the node has an executor, and no kubelet that could vouch for it."""
@@ -171,8 +237,8 @@ class NodeMonitor:
         """Whether the member key of a node that was switched off is the one of that boot, though its kubelet reports
         the next: the key stays until its lease runs out, and the node's new hamgrd waits for that. Taken for a member,
         the node would be lost at that moment, and fenced again."""
-        member, fence = self._observations.members.get(node), self._fences.last_of(node)
-        if member is None or fence is None or not spec_of(fence).proves_node_off:
+        member, fence = self._observations.members.get(node), self._fences.find_switch_off(node)
+        if member is None or fence is None:
             return False
         if self._cluster_state.membership(node) not in (MembershipState.FENCED, MembershipState.KUBELET):
             return False
@@ -195,6 +261,3 @@ class NodeMonitor:
 
     def _down_for_s(self, node: str) -> float:
         return self._clock() - self._down_since.get(node, self._began)
-
-    def _is_fencing(self, node: str) -> bool:
-        return any(record.target.node == node for record in self._fences.running)

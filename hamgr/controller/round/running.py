@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.agents import registry_name
-from hamgr.controller.parts import Parts
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.peers import Peers
+from hamgr.controller.transition.current import Transitions
+from hamgr.executor.registry import Registry
 from hamgr.planner.admission.busy_replicas import find_replica_stops
 from hamgr.planner.admission.cancellation import change_concerns
 from hamgr.planner.snapshot import RunningAction
@@ -21,10 +26,21 @@ _Intent = tuple[Cib, Overrides]
 class RunningActions:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._parts = parts
-        self._cluster = parts.cluster
-        self._transitions = parts.transitions
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        transitions: Transitions,
+        agents: Registry,
+        peers: Peers,
+        now: Callable[[], float],
+    ) -> None:
+        self._cluster_state = cluster_state
+        self._agents = agents
+        self._peers = peers
+        self._now = now
+        self._cluster = cluster
+        self._transitions = transitions
         self._replica_stops: set[tuple[str, str]] = set()  # instance and node
         self._intents: dict[tuple[str, str], _Intent] = {}  # of starts: what operators wanted when it was last planned
 
@@ -33,17 +49,17 @@ class RunningActions:
 
     def _describe(self, action: GraphAction) -> RunningAction:
         if action.task == "start" and action.agent is not None:
-            force_restart = self._parts.agents.force_restart(registry_name(action.agent))
+            force_restart = self._agents.force_restart(registry_name(action.agent))
             return RunningAction(action, superseded=self._is_superseded(action), force_restart=force_restart)
         return RunningAction(action, action.task == "stop" and (action.resource, action.node) in self._replica_stops)
 
     def _is_superseded(self, start: GraphAction) -> bool:
         then, now = self._intents.get((start.entry, start.node)), self._get_intent()
-        if then is None or history.is_outdated(self._parts.cluster_state.state(start.node), start.entry):
+        if then is None or history.is_outdated(self._cluster_state.state(start.node), start.entry):
             return True
         if then == now:
             return start.resource not in self._cluster.configured.primitives
-        at = self._parts.now()  # an override that has expired is no request
+        at = self._now()  # an override that has expired is no request
         before, after = (overrides.expire(at).apply(configuration) for configuration, overrides in (then, now))
         return change_concerns(base_of(start.resource), before, after)
 
@@ -63,8 +79,8 @@ class RunningActions:
         self._intents = {where: intent for where, intent in self._intents.items() if where in running}
         self._intents |= {(a.entry, a.node): self._get_intent() for a in transition.actions if a.task == "start"}
         stopped = {base_of(action.resource) for action in transition.actions if action.task == "stop"}
-        sets = {name: self._parts.peers.of(name) for name in stopped if self._cluster.configured.unique.get(name)}
+        sets = {name: self._peers.of(name) for name in stopped if self._cluster.configured.unique.get(name)}
         self._replica_stops = (self._replica_stops & running) | find_replica_stops(transition, sets)
 
     def _get_intent(self) -> _Intent:
-        return self._cluster.configured.cib, self._parts.cluster_state.overrides
+        return self._cluster.configured.cib, self._cluster_state.overrides

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 
 import structlog
@@ -10,27 +11,36 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.execution.start_checks import StartChecks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.round.background_planner import BackgroundPlanner
 from hamgr.controller.round.facts import FactGatherer
 from hamgr.controller.round.running import RunningActions
+from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.state.history_repair import HistoryRepair
+from hamgr.controller.state.peers import Peers
+from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.executor.executor import Executor
+from hamgr.executor.registry import Registry
 from hamgr.kube.objects import pod_name
 from hamgr.planner.actions import is_probe
 from hamgr.planner.decisions import describe, facts
 from hamgr.planner.parked_starts import may_stay
 from hamgr.planner.placement.containment import powers_off
 from hamgr.planner.result import Plan
-from hamgr.planner.snapshot import Snapshot
+from hamgr.planner.snapshot import Snapshot, take_snapshot
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
 _ONCE_MORE = "a refused action may be possible now"
@@ -45,7 +55,20 @@ class Scheduling:
 
     def __init__(
         self,
-        parts: Parts,
+        settings: ControllerSettings,
+        leader_id: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        transitions: Transitions,
+        planner: BackgroundPlanner,
+        executor: Executor,
+        agents: Registry,
+        peers: Peers,
+        protects_workloads: Callable[[], bool],
+        clock: Callable[[], float],
+        now: Callable[[], float],
         fences: Fences,
         history_repair: HistoryRepair,
         gatherer: FactGatherer,
@@ -54,24 +77,30 @@ class Scheduling:
         waiting: Waiting,
         timing: DiskTiming,
     ) -> None:
-        self._parts = parts
+        self._settings = settings
+        self._leader_id = leader_id
+        self._observations = observations
+        self._executor = executor
+        self._agents = agents
+        self._protects_workloads = protects_workloads
+        self._clock = clock
         self._fences = fences
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._recorder = parts.recorder
-        self._planner = parts.planner
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._recorder = recorder
+        self._planner = planner
         self._history_repair = history_repair
         self._gatherer = gatherer
         self._refusals = refusals
         self._standby_preference = standby_preference
         self._waiting = waiting
         self._timing = timing
-        self._running = RunningActions(parts)
-        self.start_checks = StartChecks(parts)
+        self._running = RunningActions(cluster, cluster_state, transitions, agents, peers, now)
+        self.start_checks = StartChecks(cluster, cluster_state, transitions, planner, executor, agents, clock)
         self.recent: deque[tuple[int, Snapshot]] = deque(maxlen=_SNAPSHOTS_KEPT)  # with their transitions' numbers
-        self._began = parts.clock()
-        self._is_first = not parts.cluster_state.transitions  # nobody has led this cluster to anything yet
+        self._began = clock()
+        self._is_first = not cluster_state.transitions  # nobody has led this cluster to anything yet
         self._asked_at = float("-inf")
         self._recheck_s = 0.0  # what the options said when the scheduler was asked last
         self._changes_seen = 0  # `Transitions.changes` at the last plan
@@ -85,7 +114,7 @@ class Scheduling:
             return False
         if self._planner.pending or (self._transitions.is_checking and self._transitions.changes == self._changes_seen):
             return False
-        waited_s = self._parts.clock() - self._asked_at
+        waited_s = self._clock() - self._asked_at
         if self._refusals.take_due():
             self._transitions.ask_again(_ONCE_MORE)
         return self._transitions.wanted or (self._recheck_s > 0 and waited_s >= self._recheck_s)
@@ -96,7 +125,7 @@ class Scheduling:
         A database that starts for an hour must not hold up what may run again since its failure-timeout is over. For a
         fence all starts wait anyway. Nor must a slow stop hold up what has only waited for the transition's probes.
         """
-        lasts_s = self._parts.clock() - run.began
+        lasts_s = self._clock() - run.began
         is_due = 0 < self._recheck_s <= lasts_s or (lasts_s >= _AFTER_PROBES_S and self._has_probed(run))
         return is_due and not run.graph.ready() and not run.awaits_fence
 
@@ -108,7 +137,7 @@ class Scheduling:
     def observe(self) -> Snapshot:
         """Return the planner's input as it is now."""
         fences, nodes = self._fences.running, self._cluster.nodes
-        spare_nodes = self._parts.observations.list_alive().difference(nodes)
+        spare_nodes = self._observations.list_alive().difference(nodes)
         activity = replace(
             self._standby_preference.observe(),
             running=self._running.observe(),
@@ -116,7 +145,7 @@ class Scheduling:
             facts=self._gatherer.gather(spare_nodes),
             recheck_waits=self._waiting.is_in_doubt,
             spare_nodes=spare_nodes,
-            inventory=self._parts.observations.take_inventory(nodes),
+            inventory=self._observations.take_inventory(nodes),
             node_fences=frozenset(each.target.node for each in fences if each.target.pods is None),
             pod_fences=frozenset(each.target.node for each in fences if each.target.pods is not None),
             power_fenced=frozenset(node for node in nodes if powers_off(self._fences.config, node)),
@@ -126,16 +155,16 @@ class Scheduling:
             resting=self._refusals.resting,
             kept_role=self._refusals.kept_their_role,
         )
-        return self._cluster.take_snapshot(self.start_checks.add_to(activity))
+        return take_snapshot(self._cluster, self.start_checks.add_to(activity))
 
     def decide(self) -> bool:
         """Plan, and set `Transitions.run` if anything can begin. Return False if there is no plan yet."""
-        self._asked_at = self._parts.clock()
+        self._asked_at = self._clock()
         self._history_repair.settle(self._transitions.left_operations, self._fenced_here())
         self._follow_roles()
         intervals = (
             self._cluster.options().duration_ms("cluster-recheck-interval") / 1000,
-            self._parts.settings.recheck_s,
+            self._settings.recheck_s,
         )
         self._recheck_s = min(filter(None, intervals), default=0.0)
         try:
@@ -204,7 +233,7 @@ class Scheduling:
 
     def _run(self, number: int, walked: Transition, whole: Transition, why: str) -> TransitionRun:
         limits = Limits.of(self._cluster.options())
-        run = TransitionRun.of(number, walked, self._parts.clock(), why, self._parts.leader_id, limits)
+        run = TransitionRun.of(number, walked, self._clock(), why, self._leader_id, limits)
         started = {pod_name(action.resource, action.node) for action in walked.actions if action.task == "start"}
         run.planned = may_stay(whole, self._cluster.configured, self._cluster.agents)
         run.may_stay = tuple(name for name in run.planned if name in started)
@@ -221,7 +250,7 @@ class Scheduling:
         configured, next_id = self._cluster.configured, self._cluster_state.next_call_id
         for node in self._cluster_state.memberships:
             before = self._cluster_state.state(node)
-            self._cluster_state.update(node, lambda state: followed(state, configured, self._parts.agents, next_id))
+            self._cluster_state.update(node, lambda state: followed(state, configured, self._agents, next_id))
             for old, new in zip(before.resources, self._cluster_state.state(node).resources, strict=True):
                 if new is not old:
                     self._end_former_monitors(node, new)
@@ -231,7 +260,7 @@ class Scheduling:
         begun = {(each.entry, each.node, each.interval_ms) for each in self._transitions.left_operations}
         for op in (each for each in entry.ops if each.interval_ms and not each.is_last_failure):
             if history.was_started_since(entry, op) and (entry.id, node, op.interval_ms) not in begun:
-                self._parts.executor.cancel_recurring(entry.id, op.operation, op.interval_ms, node)
+                self._executor.cancel_recurring(entry.id, op.operation, op.interval_ms, node)
 
     def _begin(self, plan: Plan, why: str) -> TransitionRun:
         walked, then = plan.runnable, plan.replan
@@ -247,7 +276,7 @@ class Scheduling:
         for line in walked.summary:
             told = facts(line, plan.cib)
             text = describe(line)
-            if line.task and self._parts.protects_workloads and not powers_off(self._fences.config, line.node):
+            if line.task and self._protects_workloads() and not powers_off(self._fences.config, line.node):
                 is_lost = self._cluster_state.membership(line.node) is MembershipState.LOST
                 text = f"Take {line.node} out of service: {'it fell silent' if is_lost else line.reason}"
             self._recorder.emit("decision", text, resource=line.resource, node=line.node or line.dest, **told)
@@ -255,8 +284,8 @@ class Scheduling:
         return self._run(number, walked, plan.transition, why)
 
     def _waits_for_first_members(self) -> bool:
-        join_wait_s = self._parts.settings.join_wait_s
-        if not self._is_first or self._parts.clock() - self._began >= join_wait_s:
+        join_wait_s = self._settings.join_wait_s
+        if not self._is_first or self._clock() - self._began >= join_wait_s:
             return False
         return any(self._cluster_state.membership(node) is MembershipState.UNSEEN for node in self._cluster.nodes)
 

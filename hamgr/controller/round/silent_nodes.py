@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from math import inf
 
 from hamgr.api.status import Finding
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.disks.timing import DiskTiming
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.kube.nodes import is_declared_off
 from hamgr.planner.fence_cost import DETECTION_S, Patience, choose_patience
 
@@ -36,56 +39,69 @@ class _Silence:
 class SilentNodes:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, timing: DiskTiming) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        clock: Callable[[], float],
+        timing: DiskTiming,
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._recorder = recorder
+        self._clock = clock
         self._timing = timing
         self._silences: dict[str, _Silence] = {}
+        self.awaited: set[str] = set()  # the silent nodes that still have time to return; for any thread
         self.due_at = inf  # when the first of the present waits ends
 
     def find_awaited(self, silent: set[str]) -> set[str]:
         """Return those of the nodes that would be lost now which still have time to return."""
-        now, self.due_at = self._parts.clock(), inf
+        now, self.due_at = self._clock(), inf
         for node, silence in list(self._silences.items()):
             if silence.ended is not None and now - silence.ended >= _BACK_S:
                 del self._silences[node]
             elif node in silent or silence.ended is None:
                 silence.ended = None if node in silent else now
         awaited = {node for node in sorted(silent) if self._is_awaited(node, now)}
-        self._parts.awaited.intersection_update(awaited)
-        self._parts.awaited.update(awaited)
+        self.awaited.intersection_update(awaited)
+        self.awaited.update(awaited)
         return awaited
 
     def _is_awaited(self, node: str, now: float) -> bool:
-        parts, file = self._parts, self._parts.cluster.file
-        if file is None or parts.observations.promise(node) is not None:  # it ends its instances itself
+        file = self._cluster.file
+        if file is None or self._observations.promise(node) is not None:  # it ends its instances itself
             return False
-        if is_declared_off(parts.observations.node_object(node) or {}):
+        if is_declared_off(self._observations.node_object(node) or {}):
             return False
         patience = choose_patience(
             file.fencing,
-            parts.cluster_state.state(node),
+            self._cluster_state.state(node),
             self._timing.estimate(may_guess=True),
             self._timing.estimate_protected(node, may_guess=True),
         )
         if not (wait_s := patience.total_wait_s):
             return False
         silence = self._silences.get(node) or self._measure_silence(node, now)
-        end = silence.find_end(patience) + _REJOIN_S * parts.observations.sends_heartbeats(node)
+        end = silence.find_end(patience) + _REJOIN_S * self._observations.sends_heartbeats(node)
         if now >= end:
             return False
         if node not in self._silences:
             why = "moving its disks would take longer" if file.fencing.wait is None else "fencing.wait is set"
             silence.text = f"node {node} is silent and gets up to {wait_s:g} s to return: {why}"
             self._silences[node] = silence
-            parts.recorder.emit("node_awaited", silence.text, level="warning", node=node, wait_s=wait_s)
+            self._recorder.emit("node_awaited", silence.text, level="warning", node=node, wait_s=wait_s)
         self.due_at = min(self.due_at, end)
         return True
 
     def _measure_silence(self, node: str, now: float) -> _Silence:
         """A hamgrd or a kubelet may have ended long before the silence, so only the one that was alive counts."""
-        observations = self._parts.observations
+        observations = self._observations
         silent_s = unheard_s = observations.measure_silence_s(node)
-        if not unheard_s or self._parts.cluster_state.membership(node) is not MembershipState.MEMBER:
+        if not unheard_s or self._cluster_state.membership(node) is not MembershipState.MEMBER:
             silent_s = observations.measure_kubelet_silence_s(node)
         return _Silence(now - max(silent_s, DETECTION_S), now - max(0.0, unheard_s - DETECTION_S))
 

@@ -29,16 +29,20 @@ from hamgr.cib.model import Agent, Cib, Primitive
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.pod_specs import Source, find_obstacles, source_of
+from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.standby.room import Room
+from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.transition.current import Transitions
+from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.registry import UnknownAgent
+from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.machine import free_of
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.cache import Cache
@@ -62,6 +66,7 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
+from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.parked import why_it_cannot_wait
 from hamgr.kube.pods import PodState, has_ended, has_run, is_parked, judge_pod, node_of
 from hamgr.kube.volumes import (
@@ -175,7 +180,15 @@ class Parking:
 
     def __init__(
         self,
-        parts: Parts,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        transitions: Transitions,
+        executor: Executor,
+        agents: Registry,
+        read_occupancy: Callable[[], Occupancy],
+        clock: Callable[[], float],
         fences: Fences,
         cache: Cache | None,
         submit: Submit,
@@ -184,16 +197,16 @@ class Parking:
         """workloads: as `Workloads.known`."""
         self._workloads = workloads
         self._submit = submit
-        self._read_occupancy = parts.read_occupancy
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
+        self._read_occupancy = read_occupancy
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
         self._fences = fences
-        self._observations = parts.observations
-        self._agents = parts.agents
-        self._executor = parts.executor
-        self._labels = {LABEL_CLUSTER: parts.cluster_name}
-        self._clock = parts.clock
+        self._observations = observations
+        self._agents = agents
+        self._executor = executor
+        self._labels = {LABEL_CLUSTER: cluster_name}
+        self._clock = clock
         self._cache = cache
         self._looked_at = -inf
         self._looked_when: object = None
@@ -204,7 +217,7 @@ class Parking:
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._refusals: dict[str, OpResult] = {}  # resource: the last attempt to park it, if that has failed
         self._tries: Counter[str] = Counter()  # resource: the attempts that have failed since it was last started
-        self._room = Room(parts.cluster_name, parts.clock)
+        self._room = Room(cluster_name, clock)
         self._crowded: dict[str, str] = {}  # resource: the node on which none is, for lack of room
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = -inf

@@ -13,7 +13,7 @@ from hamgr.controller.state.cluster import Cluster
 from hamgr.planner.placement import parked_marks
 from hamgr.planner.placement.parked_pods import mark_before_fence
 from hamgr.planner.result import Plan
-from hamgr.planner.snapshot import Activity, Failure
+from hamgr.planner.snapshot import Activity, Failure, take_snapshot
 
 log = structlog.get_logger(__name__)
 
@@ -67,7 +67,7 @@ class StandbyPreference:
     def prefer_standby(self, resource: str, node: str) -> None:
         """Mark the parked pod of an instance that is about to be fenced: the fence depends on where it will start."""
         try:
-            self._cluster_state.adopt(mark_before_fence(self._cluster.take_snapshot(self.observe()), resource, node))
+            self._cluster_state.adopt(mark_before_fence(take_snapshot(self._cluster, self.observe()), resource, node))
         except Exception:  # without the mark, the start only takes longer
             log.exception("scheduler_failed")
 

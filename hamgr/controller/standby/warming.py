@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.standby.preference import Standbys
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.kube.objects import pod_name
 from hamgr.planner.parked_starts import planned_moves, stops_to_hold
@@ -22,12 +24,20 @@ _PATIENCE_S = 25.0  # the kubelet of a node that is just back tidies up first
 class Warming:
     """Sets `TransitionRun.warming`. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, standbys: Standbys, end_parking: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        clock: Callable[[], float],
+        standbys: Standbys,
+        end_parking: Callable[[str], None],
+    ) -> None:
         """end_parking: as `InFlight.end_parking`."""
-        self._cluster = parts.cluster
-        self._is_sound = parts.cluster_state.is_sound
-        self._recorder = parts.recorder
-        self._clock = parts.clock
+        self._cluster = cluster
+        self._is_sound = cluster_state.is_sound
+        self._recorder = recorder
+        self._clock = clock
         self._standbys = standbys
         self._end_parking = end_parking
         self._until: dict[tuple[str, str], float] = {}  # by resource and node: a transition may be left meanwhile

@@ -6,37 +6,38 @@ Everybody who decides something asks here: the scheduler, fences, disks, parking
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
+from hamgr.cib.cluster_options import ClusterOptions, read_options
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.homes import Homes, homes_of, started_in
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import NO_FENCE, SHOWN_AS_BANS
+from hamgr.cluster.node_rules import NO_FENCE, SHOWN_AS_BANS, NodeRule
+from hamgr.cluster.records import Records
 from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import Configured, attributes_of
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import home_of
-from hamgr.planner.placement.assembly import Assembler
-from hamgr.planner.snapshot import Activity, Snapshot
-from hamgr.scheduler.state.settings import ClusterOptions
-from hamgr.scheduler.unpack.status import read_options
+
+Assemble = Callable[[Cib, Records, Sequence[NodeRule]], Cib]
+"""Combines the configuration with the records and the rules for nodes."""
 
 
 class Cluster:
     """Configuration and recorded state together. Used by the control thread alone."""
 
-    def __init__(self, state: ClusterState, me: str, now: Callable[[], float]) -> None:
+    def __init__(self, state: ClusterState, me: str, now: Callable[[], float], assemble: Assemble) -> None:
         """me: this node's name. now: seconds since the epoch."""
         self._state = state
-        self._me = me
-        self._assembler = Assembler(me)
+        self.leader = me
+        self._assemble = assemble
         self._cibs = {ruled: Memo[Cib]() for ruled in (True, False)}
         self._now = now
         self._configured_homes: Homes = frozenset()
@@ -87,12 +88,11 @@ class Cluster:
         rules = (
             records.rules if ruled else tuple(rule for rule in records.rules if rule.code in (NO_FENCE, *SHOWN_AS_BANS))
         )
-        return self._cibs[ruled].of(
-            (configuration, records), lambda: self._assembler.assemble(configuration, records, rules)
-        )
+        return self._cibs[ruled].of((configuration, records), lambda: self._assemble(configuration, records, rules))
 
-    def take_snapshot(self, activity: Activity) -> Snapshot:
-        return Snapshot(self.configured, self.agents, self._state.records, activity, self._me, int(self._now()))
+    @property
+    def records(self) -> Records:
+        return self._state.records
 
     def options(self) -> ClusterOptions:
         """The cluster options in force. Asked for with each result, so nothing else of the cluster is put together."""

@@ -3,21 +3,14 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
-from dataclasses import asdict
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
 import structlog
 
 from hamgr.api.events import WORKLOAD_EVENTS, Event
-from hamgr.api.names import FENCING_ID
 from hamgr.cluster.state import WriteQueue
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.old_primary import OldPrimary
-from hamgr.executor.operations import OpResult
-from hamgr.fencer.records import FenceRecord, Outcome
-from hamgr.fencer.status_view import as_status, describe_end, describe_end_for_workloads
 from hamgr.masking import READ
 from hamgr.store.eventlog import EventLog
 
@@ -80,7 +73,7 @@ class EventRecorder:
         self._held = []
 
     def _write(self, event: Event) -> None:
-        where = _given(node=event.node, resource=event.resource)
+        where = drop_empty(node=event.node, resource=event.resource)
         getattr(log, event.level)(event.code, text=event.text, **where, **event.data)
         if self._events is None:
             return
@@ -90,52 +83,6 @@ class EventRecorder:
         for key in deletes:
             self._journal.delete(key)
 
-    def emit_operation(self, result: OpResult, *, failed: bool, target_rc: int = 0, purpose: str = "") -> None:
-        """Tell what people want to know: whatever failed or changed something. Probes and quiet monitors are logged."""
-        op = result.op
-        degraded = result.rc in (Ocf.DEGRADED, Ocf.DEGRADED_PROMOTED)
-        outcome = "failed" if failed else "found it degraded" if degraded else "ok"
-        reason = f": {result.reason}" if result.reason else ""
-        text = f"{op.task} of {op.name} on {op.node} {outcome} after {result.exec_ms / 1000:.2f} s{reason}"
-        if failed or degraded or result.acted or op.task != "monitor":
-            self.emit(
-                "operation",
-                text,
-                level="warning" if failed or degraded else "info",
-                node=op.node,
-                resource=op.name,
-                task=op.task,
-                agent=op.agent,
-                rc=int(result.rc),
-                took_ms=result.exec_ms,
-                **_given(reason=result.reason if op.task == "promote" else ""),
-                **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
-                **_given(before_at=round(result.before_at, 3), has_all=result.has_all, purpose=purpose),
-                **_given(failover=result.failover),
-                **_given(ended_sessions=result.ended_sessions and result.ended_sessions.to_json()),
-            )
-        else:
-            log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)
-
-    def emit_old_primary(self, instance: str, node: str, found: OldPrimary) -> None:
-        """Record what the disk of a replaced primary had, which settles the data verdict of its incident."""
-        text = f"read the disk of the old primary {instance}; transactions that only it had: {found.transactions}"
-        self.emit("old_primary_read", text, node=node, resource=instance, **asdict(found))
-
-    def emit_fence(self, record: FenceRecord, running: Sequence[str], protects_workloads: bool = False) -> None:
-        """Tell how a fence has ended. running: what is on record there."""
-        shown = as_status(record)
-        level = "error" if record.outcome is Outcome.FAILED else "warning"
-        hit = sorted(
-            {pod.resource or pod.workload for pod in record.pods} if record.target.pods is not None else running
-        )
-        hit += [each.name for each in record.protected if each.name not in hit]
-        is_of_workloads = protects_workloads and all("/" in name or name == FENCING_ID for name in hit)
-        text = describe_end_for_workloads(shown) if is_of_workloads else describe_end(shown)
-        told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
-        told |= {"by_level": shown.level, "executed_by": shown.executed_by, **_given(error=shown.error)}
-        self.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)
-
 
 def _is_routine(event: Event) -> bool:
     """Whether a transition tells it even when nothing comes of it."""
@@ -143,6 +90,6 @@ def _is_routine(event: Event) -> bool:
     return is_notice or event.code in ("transition", "decision", "transition_ended")
 
 
-def _given(**values: Any) -> dict[str, Any]:
+def drop_empty(**values: Any) -> dict[str, Any]:
     """Those that say something: not empty, not 0."""
     return {name: value for name, value in values.items() if value}

@@ -7,7 +7,9 @@ from math import inf
 
 import structlog
 
-from hamgr.controller.parts import Parts
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.transition.current import Transitions
 from hamgr.planner.published import ACTIVITY, pack_activity
 from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.scheduler.transition import Transition
@@ -23,8 +25,21 @@ log = structlog.get_logger(__name__)
 class ActivityPublisher:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, leadership: Leadership, observe: Callable[[], Snapshot]) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        leader_id: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        transitions: Transitions,
+        clock: Callable[[], float],
+        leadership: Leadership,
+        observe: Callable[[], Snapshot],
+    ) -> None:
+        self._leader_id = leader_id
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._clock = clock
         self._leadership = leadership
         self._observe = observe
         self._published: Activity | None = None
@@ -34,20 +49,20 @@ class ActivityPublisher:
 
     def publish(self, *, news: bool) -> None:
         """Write the activity if it has changed: at once when a plan has ended, otherwise at most once a second."""
-        parts, transitions = self._parts, self._parts.transitions
+        transitions = self._transitions
         self._has_news |= news
         has_settled = transitions.idle and transitions.last is not self._settled
-        is_due = parts.clock() - self._observed_at >= (_WITH_NEWS_S if self._has_news else _WITHOUT_NEWS_S)
-        if parts.cluster.configuration is None or parts.cluster_state.is_behind or not (has_settled or is_due):
+        is_due = self._clock() - self._observed_at >= (_WITH_NEWS_S if self._has_news else _WITHOUT_NEWS_S)
+        if self._cluster.configuration is None or self._cluster_state.is_behind or not (has_settled or is_due):
             return
-        self._observed_at, self._has_news = parts.clock(), False
+        self._observed_at, self._has_news = self._clock(), False
         self._settled = transitions.last if transitions.idle else None
         if (activity := self._observe().activity) != self._published:
             self._write(activity)
 
     def _write(self, activity: Activity) -> None:
         try:
-            self._leadership.fenced_txn(puts={ACTIVITY: pack_activity(activity, self._parts.leader_id)})
+            self._leadership.fenced_txn(puts={ACTIVITY: pack_activity(activity, self._leader_id)})
         except Deposed:
             raise
         except StoreError as error:

@@ -13,11 +13,15 @@ from math import inf
 from hamgr import __version__
 from hamgr.api.codes import NOT_CHECKED
 from hamgr.api.status import REPLICA, Finding, StatusDoc, ZoneStatus
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.standby.advance_pulls import AdvancePulls
-from hamgr.controller.status.collection import LeaderView
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.status.collection import take_leader_view
 from hamgr.controller.status.diagnosis import Doctor
 from hamgr.controller.status.labels import KEY, LabelWatch
 from hamgr.controller.status.rehearsals import Rehearsals
@@ -27,7 +31,10 @@ from hamgr.doctor.facts import Facts, Survey
 from hamgr.doctor.fencing import check_node_fences
 from hamgr.doctor.protected import check_labels
 from hamgr.doctor.zones import describe_zones
+from hamgr.executor.executor import Executor
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import needs_its_disk
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.store.leadership import Leadership
 from hamgr.store.shared import StoredRecord
 
@@ -50,10 +57,37 @@ class _Result:
 class Checkup:
     """`prepare` and `advance` belong to the control thread."""
 
-    def __init__(self, parts: Parts, deps: ControllerDeps, background: Background, leadership: Leadership) -> None:
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        recorder: EventRecorder,
+        executor: Executor,
+        agents: Registry,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        tested_devices: dict[str, DeviceHealth],
+        awaited: set[str],
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        deps: ControllerDeps,
+        background: Background,
+        leadership: Leadership,
+    ) -> None:
         """Raises StoreError."""
-        self._parts, self._catalog = parts, deps.catalog
-        self._take_view = partial(LeaderView.take, parts, deps, background)
+        self._settings = settings
+        self._cluster = cluster
+        self._recorder = recorder
+        self._executor = executor
+        self._agents = agents
+        self._rehearsed = rehearsed
+        self._wake = wake
+        self._clock = clock
+        self._catalog = deps.catalog
+        self._take_view = partial(
+            take_leader_view, settings, cluster, cluster_state, observations, tested_devices, deps, background
+        )
         self._result: _Result | None = None
         self._valid_until = -inf
         self._has_news = False
@@ -65,22 +99,20 @@ class Checkup:
         self._inherited = [each for each in previous.findings if each.code in _OF_PLACEMENT]
         if (kube := deps.executor_deps.kube) is None or deps.cache is None:
             return
-        pulls = AdvancePulls(background.images, parts.clock, parts.awaited)
-        self.rehearsals = Rehearsals(
-            kube, deps.cache, pulls, parts.rehearsed, parts.clock, self._note_news, deps.store.config
-        )
+        pulls = AdvancePulls(background.images, clock, awaited)
+        self.rehearsals = Rehearsals(kube, deps.cache, pulls, rehearsed, clock, self._note_news, deps.store.config)
         self.rehearsals.inherit(_list_checked(previous), (*previous.findings, *previous.notices))
         background.chores.append(self.rehearsals)
         if deps.catalog is not None:
             record = StoredRecord(deps.store, leadership, KEY)
-            self.labels = LabelWatch(self.rehearsals.kube, deps.catalog, record, tell, parts.clock, self._note_news)
+            self.labels = LabelWatch(self.rehearsals.kube, deps.catalog, record, tell, clock, self._note_news)
             background.chores.append(self.labels)
 
     def advance(self) -> bool:
         """Record the events about verdicts. Return whether there is something new for the status."""
         while self._events.news:
             code, text, level = self._events.news.popleft()
-            self._parts.recorder.emit(code, text, level=level)
+            self._recorder.emit(code, text, level=level)
         has_news, self._has_news = self._has_news, False
         return has_news
 
@@ -90,14 +122,21 @@ class Checkup:
         is_settled: this leader knows where its resources could go. Until then, the last leader's obstacles stand.
         """
         self._inherited = [] if is_settled else self._inherited
-        cluster, is_known = self._parts.cluster, self._catalog is None or self._catalog.is_complete
+        cluster, is_known = self._cluster, self._catalog is None or self._catalog.is_complete
         if self.rehearsals is None or cluster.file is None or not is_known:
             return self._add_findings
         collect = partial(self._take_view().collect_facts, cluster.file, cluster.cib())
         return partial(self._refresh, collect) if self._is_due(is_failing_over) else self._add_findings
 
     def call_doctor(self) -> Doctor:
-        return Doctor(self._parts, self._take_view(), self.rehearsals.note if self.rehearsals else lambda *_: None)
+        return Doctor(
+            self._settings,
+            self._executor,
+            self._agents,
+            self._rehearsed,
+            self._take_view(),
+            self.rehearsals.note if self.rehearsals else lambda *_: None,
+        )
 
     def announce(self, status: StatusDoc) -> None:
         """Create the events for the changed verdicts of a finished status."""
@@ -106,7 +145,7 @@ class Checkup:
 
     def _note_news(self) -> None:
         self._has_news = True
-        self._parts.wake()
+        self._wake()
 
     def _refresh(self, collect: Callable[[Survey], Facts], status: StatusDoc) -> StatusDoc:
         assert self.rehearsals is not None
@@ -116,11 +155,11 @@ class Checkup:
         self._result = _check(replace(facts, alone=set(_list_lone_primaries(status)), primaries=primaries))
         self.rehearsals.follow(self._result.facts)
         took_s = time.thread_time() - began
-        self._valid_until = -inf if took_s < _CHEAP_S else self._parts.clock() + took_s / _SHARE
+        self._valid_until = -inf if took_s < _CHEAP_S else self._clock() + took_s / _SHARE
         return self._add_findings(status)
 
     def _add_findings(self, status: StatusDoc) -> StatusDoc:
-        result, rehearsed = self._result, dict(self._parts.rehearsed)
+        result, rehearsed = self._result, dict(self._rehearsed)
         names = [
             *(each.id for each in status.protected),
             *(each.id for each in (result.facts.resources if result else ())),
@@ -142,7 +181,7 @@ class Checkup:
         """Costly checks are repeated seldom, and not during a failover: they would slow the control thread."""
         if self._valid_until == -inf or self._result is None or self.rehearsals is None:
             return True
-        is_outdated = self._parts.clock() >= self._valid_until or self._result.facts.survey != self.rehearsals.survey
+        is_outdated = self._clock() >= self._valid_until or self._result.facts.survey != self.rehearsals.survey
         return is_outdated and not is_failing_over
 
 

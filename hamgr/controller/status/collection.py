@@ -8,14 +8,19 @@ from dataclasses import dataclass, field, replace
 from hamgr.cib.model import Cib
 from hamgr.cluster.membership import UP
 from hamgr.cluster.pod_specs import Source
+from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.fencing.level_health import assess_levels
-from hamgr.controller.parts import Parts
-from hamgr.doctor.facts import DaemonFacts, Facts, Survey, make_judge
+from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.doctor.facts import DaemonFacts, Facts, Survey
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.provable import LevelHealth
 from hamgr.kube.objects import Obj
+from hamgr.protection.fenceability import make_judge
 
 _SILENT_S = 10.0  # a crashed node is no member any more by then
 
@@ -32,30 +37,6 @@ class LeaderView:
     power_fence: Mapping[str, str] | None = None
     replaced_deployments: Collection[str] = ()
 
-    @classmethod
-    def take(cls, parts: Parts, deps: ControllerDeps, background: Background) -> LeaderView:
-        members, config, notice = parts.observations.members, deps.store.config, deps.notice
-        others = (node for node in members if node != parts.settings.node)
-        unheard = [node for node in others if notice and notice.was_never_heard(node)]
-        silent = [
-            node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
-        ]
-        down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
-        daemons = DaemonFacts(
-            tuple(members),
-            unheard,
-            len(config.endpoints),
-            etcd=config,
-            etcd_down=background.etcd.down,
-            local_etcd={node: member.local_etcd for node, member in members.items()},
-            down=down,
-            silent=silent,
-            closed_kubelets=parts.observations.list_closed_kubelets(),
-        )
-        lent = background.workloads.known()
-        settings = parts.settings
-        return cls(deps, daemons, down, lent, assess_levels(parts), settings.power_fence, settings.replaced_deployments)
-
     def collect_facts(self, file: ClusterFile, cib: Cib, survey: Survey) -> Facts:
         """Add the watch cache, which there must be."""
         cache, catalog = self.deps.cache, self.deps.catalog
@@ -70,3 +51,42 @@ class LeaderView:
             protected_workloads=catalog.list_workloads() if catalog else (),
             replaced_deployments=self.replaced_deployments,
         )
+
+
+def take_leader_view(
+    settings: ControllerSettings,
+    cluster: Cluster,
+    cluster_state: ClusterState,
+    observations: NodeObservations,
+    tested_devices: dict[str, DeviceHealth],
+    deps: ControllerDeps,
+    background: Background,
+) -> LeaderView:
+    members, config, notice = observations.members, deps.store.config, deps.notice
+    others = (node for node in members if node != settings.node)
+    unheard = [node for node in others if notice and notice.was_never_heard(node)]
+    silent = [
+        node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
+    ]
+    down = frozenset(node for node in cluster.nodes if cluster_state.membership(node) not in UP)
+    daemons = DaemonFacts(
+        tuple(members),
+        unheard,
+        len(config.endpoints),
+        etcd=config,
+        etcd_down=background.etcd.down,
+        local_etcd={node: member.local_etcd for node, member in members.items()},
+        down=down,
+        silent=silent,
+        closed_kubelets=observations.list_closed_kubelets(),
+    )
+    lent = background.workloads.known()
+    return LeaderView(
+        deps,
+        daemons,
+        down,
+        lent,
+        assess_levels(cluster, observations, tested_devices),
+        settings.power_fence,
+        settings.replaced_deployments,
+    )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 
 from hamgr.api.requests import Candidate, CheckProtection, CheckResult, Diagnosis, SingleServer
@@ -14,7 +14,7 @@ from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.disks.inquiry import read_workloads
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.status.collection import LeaderView
 from hamgr.doctor import needs
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
@@ -38,8 +38,10 @@ from hamgr.doctor.rehearsal import Rehearsal
 from hamgr.doctor.resets import check_resetters
 from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
+from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import CHECK_SINGLE
 from hamgr.kube.errors import Conflict
 from hamgr.kube.gateway import Kube
@@ -52,13 +54,23 @@ _REHEARSE_FOR_S = 20.0
 _MOST_REHEARSED = 20  # of more, the last regular rehearsals count
 
 
-@dataclass(frozen=True, slots=True)
 class Doctor:
-    """on_rehearsed: takes the result for a workload, so that the status agrees with the doctor."""
-
-    parts: Parts
-    view: LeaderView
-    on_rehearsed: Callable[[str, tuple[Finding, ...]], None]
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        executor: Executor,
+        agents: Registry,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        view: LeaderView,
+        on_rehearsed: Callable[[str, tuple[Finding, ...]], None],
+    ) -> None:
+        """on_rehearsed: takes the result for a workload, so that the status agrees with the doctor."""
+        self._settings = settings
+        self._executor = executor
+        self._agents = agents
+        self._rehearsed = rehearsed
+        self.view = view
+        self.on_rehearsed = on_rehearsed
 
     def diagnose(self, file: ClusterFile, *, with_candidates: bool = False) -> Diagnosis:
         """Run all checks. A finding is critical if the answer is not yes. Raises KubeError."""
@@ -71,14 +83,14 @@ class Doctor:
         results = run_checks(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
         dry_runs = (*self._check_starts(facts, servers.append), *self._rehearse_all(kube, facts))
         results = _add_dry_runs(results, dry_runs, needs.workload(facts) or self._explain_backlog(facts))
-        if self.parts.settings.reset_connections:
+        if self._settings.reset_connections:
             nodes = facts.cache.list(NODE)
             namespaces = {each.namespace for each in facts.subjects}
-            results += check_resetters(kube, self.parts.settings.namespace, nodes, facts.judge.down, namespaces)
+            results += check_resetters(kube, self._settings.namespace, nodes, facts.judge.down, namespaces)
         if catalog is not None:
             candidates = self._judge_unprotected(kube, facts, catalog, results) if with_candidates else ()
             refused = {each.workload for each in candidates if any(map(is_refusal, each.findings))}
-            others = (*check_labels(catalog), *find_unprotected(catalog, self.parts.settings.namespace, refused))
+            others = (*check_labels(catalog), *find_unprotected(catalog, self._settings.namespace, refused))
             others += tuple(
                 find_applications(kube, catalog, (each.namespace for each in facts.subjects if each.volumes))
             )
@@ -106,9 +118,7 @@ class Doctor:
         self, kube: Kube, facts: Facts, catalog: Catalog, results: Iterable[CheckResult]
     ) -> tuple[Candidate, ...]:
         managed = {f"{namespace}/{name}" for namespace, name in facts.workloads}
-        workloads = [
-            each for each in list_unprotected(catalog, self.parts.settings.namespace) if each.id not in managed
-        ]
+        workloads = [each for each in list_unprotected(catalog, self._settings.namespace) if each.id not in managed]
         rehearsal = Rehearsal(kube.within(_REHEARSE_FOR_S).rehearse(), facts.cache, time.monotonic, facts.etcd)
         together = replace(facts, protected_workloads=workloads)
         shared = Diagnosis((*results, *run_checks(together, (*SURROUNDINGS, SURVIVORS)))).findings
@@ -123,14 +133,14 @@ class Doctor:
 
     def _explain_backlog(self, facts: Facts) -> str:
         names = {each.id for each in facts.subjects}
-        due = sum(name not in self.parts.rehearsed for name in names) if len(names) > _MOST_REHEARSED else 0
+        due = sum(name not in self._rehearsed for name in names) if len(names) > _MOST_REHEARSED else 0
         return f"the first dry runs of {due} workloads are still due" if due else ""
 
     def _rehearse_all(self, kube: Kube, facts: Facts) -> Iterator[Finding]:
         subjects = group_by_id(facts.subjects)
         if len(subjects) <= _MOST_REHEARSED:
             return self._rehearse(kube, facts, subjects)
-        return (finding for name in subjects for finding in self.parts.rehearsed.get(name, ()))
+        return (finding for name in subjects for finding in self._rehearsed.get(name, ()))
 
     def _rehearse(self, kube: Kube, facts: Facts, subjects: Mapping[str, list[Subject]]) -> Iterator[Finding]:
         rehearsal, deadline = (
@@ -144,7 +154,7 @@ class Doctor:
                 found = None
             if found is not None:
                 self.on_rehearsed(name, found)
-            yield from self.parts.rehearsed.get(name, ()) if found is None else found
+            yield from self._rehearsed.get(name, ()) if found is None else found
 
     def _check_starts(self, facts: Facts, on_server: Callable[[SingleServer], None]) -> Iterator[Finding]:
         """Have each agent create its pod in a dry run, as its monitor does for the status."""
@@ -152,15 +162,15 @@ class Doctor:
         for primitive in facts.applications:
             name, agent = primitive.id, registry_name(primitive.agent)
             node = subjects[name].node or next(iter(facts.place_resource(subjects[name])[0].fitting), "")
-            if agent not in facts.file.agents or CHECK_START not in self.parts.agents.get(agent).other_actions():
+            if agent not in facts.file.agents or CHECK_START not in self._agents.get(agent).other_actions():
                 continue
             meta = {PREVIEW: "true"} | ({} if number_of(name) is None else {GLOBALLY_UNIQUE: "true"})
             op = Op(base_of(name), agent, CHECK_START, node, name, 0, _START_CHECK_MS, values_of(primitive), meta)
-            if node and (result := self.parts.executor.look(op).result()).rc is not Ocf.OK:
+            if node and (result := self._executor.look(op).result()).rc is not Ocf.OK:
                 text = f"{name} could not start: {result.reason}. Correct the template, or the policy or quota"
                 yield Finding("start-impossible", text, resource=name)
-            if number_of(name) == 0 and CHECK_SINGLE in self.parts.agents.get(agent).other_actions():
-                result = self.parts.executor.look(replace(op, task=CHECK_SINGLE)).result()
+            if number_of(name) == 0 and CHECK_SINGLE in self._agents.get(agent).other_actions():
+                result = self._executor.look(replace(op, task=CHECK_SINGLE)).result()
                 if result.attributes:
                     on_server(SingleServer(name, {key: str(value) for key, value in result.attributes.items()}))
                 if result.reason:

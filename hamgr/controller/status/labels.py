@@ -12,8 +12,9 @@ from hamgr.controller.signals.kube_events import Note
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Kind, Obj, annotations_of, is_terminating, labels_of
+from hamgr.kube.workloads import LABEL_PROTECT
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.workloads import ANNOTATION_UNPROTECTED, LABEL_PROTECT, parse_reference
+from hamgr.protection.workloads import ANNOTATION_UNPROTECTED, parse_reference
 from hamgr.store.shared import StoredRecord
 
 KEY = "protected"

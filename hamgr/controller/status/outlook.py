@@ -7,7 +7,7 @@ the number of resources.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import Any
 
@@ -15,8 +15,10 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.apart import Submit
-from hamgr.controller.parts import Parts
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.transition.current import Transitions
 from hamgr.planner.node_loss import Stranded, find_stranded
 from hamgr.planner.preview import explain_resources
 from hamgr.scheduler.output.explain import Account
@@ -30,12 +32,20 @@ log = structlog.get_logger(__name__)
 class Outlook:
     """Keeps the answers for the present situation. Used by the control thread alone; the scheduler runs beside it."""
 
-    def __init__(self, parts: Parts, submit: Submit) -> None:
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._clock = parts.clock
-        self._now = parts.now
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        transitions: Transitions,
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        submit: Submit,
+    ) -> None:
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._transitions = transitions
+        self._clock = clock
+        self._now = now
         self._submit = submit
         self._why = _Question()
         self._what_if = _Question()

@@ -34,7 +34,7 @@ from hamgr.cluster.runnable import find_misused_units
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.level_health import report_unfenceable_hosts
 from hamgr.controller.leader import Leader
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.draft import Draft, time_text
 from hamgr.controller.status.drains import explain_drains
@@ -89,7 +89,10 @@ class Reporter:
 
     def __init__(
         self,
-        parts: Parts,
+        settings: ControllerSettings,
+        store_delay_s: Callable[[], float],
+        clock: Callable[[], float],
+        now: Callable[[], float],
         leader: Leader,
         leadership: Leadership,
         cache: Cache | None,
@@ -105,25 +108,28 @@ class Reporter:
     ) -> None:
         """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
         findings of others. extend: as `Protection.prepare_status`."""
-        self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
-        self._transitions = parts.transitions
-        self._observations = parts.observations
-        self._executors = parts.executors
-        self._executor = parts.executor
+        self._cluster = leader.cluster
+        self._cluster_state = leader.cluster_state
+        self._transitions = leader.resources.transitions
+        self._observations = leader.observations
+        self._executors = leader.executors
+        self._executor = leader.resources.executor
         self._fences = leader.fences
-        self._clock = parts.clock
-        self._now = parts.now
+        self._clock = clock
+        self._now = now
         self._node_monitor = leader.node_monitor
-        self._auditor = leader.auditor
-        self._start_checks = leader.start_checks
-        self._refusals = leader.refusals
+        self._auditor = leader.resources.auditor
+        self._start_checks = leader.resources.start_checks
+        self._refusals = leader.resources.refusals
         self._held_fences = leader.held_fences
         self._leaving_nodes = leader.leaving_nodes
-        self._parts = parts
+        self._settings = settings
+        self._peers = leader.resources.peers
+        self._tested_devices = leader.device_reports.tested
+        self._store_delay_s = store_delay_s
         self._leadership = leadership
         self._cache = cache
-        self._disks = leader.disks
+        self._disks = leader.resources.disks
         self._standbys = standbys
         self._not_parked = not_parked
         self._others = others
@@ -207,14 +213,12 @@ class Reporter:
             return True
         since, took_s = self._clock() - self._at, sum(self._costs_s)
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
-        if self._news and since >= max(
-            _AT_MOST_EVERY_S, took_s / share, self._parts.store_delay_s() / _SHARE_OF_WRITES
-        ):
+        if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share, self._store_delay_s() / _SHARE_OF_WRITES):
             return True
         return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() and since < REFRESH_S else 0.0)
 
     def _is_fresh(self) -> bool:
-        return self._clock() - self._published_at < self._parts.settings.status_refresh_s
+        return self._clock() - self._published_at < self._settings.status_refresh_s
 
     def _write(self, document: StatusDoc) -> None:
         """In the status's thread. Raises Deposed."""
@@ -312,9 +316,9 @@ class Reporter:
             quorum=True,
             members=len(self._configured_members()),
             updated_at=time_text(self._now()),
-            refresh_s=round(self._parts.settings.status_refresh_s),
-            presets=self._parts.settings.presets.publish(),
-            resets_connections=self._parts.settings.reset_connections,
+            refresh_s=round(self._settings.status_refresh_s),
+            presets=self._settings.presets.publish(),
+            resets_connections=self._settings.reset_connections,
             under_systemd=is_under_systemd(),
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
@@ -423,7 +427,18 @@ class Reporter:
         yield from self._held_fencing()
         for text in self._fences.device_troubles():
             yield Finding("fence-device", text)
-        yield from () if idle else report_unfenceable_hosts(self._parts, self._fences.config)
+        yield from (
+            ()
+            if idle
+            else report_unfenceable_hosts(
+                self._cluster,
+                self._cluster_state,
+                self._observations,
+                self._executors,
+                self._tested_devices,
+                self._fences.config,
+            )
+        )
         yield from self._fence_cleanup()
         yield from self._fences.starts.report(self._fences.records)
         yield from self._kept_back()
@@ -498,7 +513,7 @@ class Reporter:
             yield Finding(
                 "kept-off", f"{why}: {some_of(resources)} will not be started there while another node is available"
             )
-        yield from explain_drains(self._cluster.configured, self._cluster_state.rules, self._parts.peers.of)
+        yield from explain_drains(self._cluster.configured, self._cluster_state.rules, self._peers.of)
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
         yield from self._start_checks.list_findings()

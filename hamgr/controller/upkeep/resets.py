@@ -20,9 +20,9 @@ from hamgr.api.resets import (
     read_orders,
     read_reports,
 )
-from hamgr.cluster.isolation import find_isolated
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.fencer.records import FenceRecord, Outcome, Phase
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
@@ -90,11 +90,32 @@ class ResetOrders(Chore):
 
     pause_s = _BUSY_S
 
-    def __init__(self, kube: Kube, cache: Cache, parts: Parts, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self,
+        kube: Kube,
+        cache: Cache,
+        settings: ControllerSettings,
+        cluster_name: str,
+        recorder: EventRecorder,
+        abandoned: list[Obj],
+        list_isolated: Callable[[], Collection[tuple[str, str]]],
+        wake: Callable[[], None],
+        now: Callable[[], float],
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
         super().__init__()
-        self._kube, self._cache, self._parts, self._clock = kube, cache, parts, clock
-        self._orders_path = CONFIG_MAP.path(ORDERS, parts.settings.namespace)
-        self._reports_path = CONFIG_MAP.path(REPORTS, parts.settings.namespace)
+        self._kube = kube
+        self._cache = cache
+        self._settings = settings
+        self._cluster_name = cluster_name
+        self._recorder = recorder
+        self._abandoned = abandoned
+        self._list_isolated = list_isolated
+        self._wake = wake
+        self._now = now
+        self._clock = clock
+        self._orders_path = CONFIG_MAP.path(ORDERS, settings.namespace)
+        self._reports_path = CONFIG_MAP.path(REPORTS, settings.namespace)
         self._suspects: Mapping[str, _Suspect] = {}  # by UID, as the next
         self._taken: dict[str, _Taken] = {}
         self._dead: Collection[str] = ()
@@ -103,23 +124,23 @@ class ResetOrders(Chore):
 
     def advance(self, fences: Iterable[FenceRecord], dead: Collection[str] = ()) -> None:
         """dead: the nodes that are lost and do not answer."""
-        suspects = dict((*self._list_isolated(), *_list_fenced(fences, self._parts.now())))
-        for pod in self._parts.abandoned:
+        suspects = dict((*self._list_isolated_pods(), *_list_fenced(fences, self._now())))
+        for pod in self._abandoned:
             suspects[uid_of(pod)] = _Suspect(namespace_of(pod), name_of(pod), "", is_abandoned=True)
-        dead = {*dead, *map(node_of, self._parts.abandoned)}
+        dead = {*dead, *map(node_of, self._abandoned)}
         if (suspects, dead) != (self._suspects, self._dead):
             self._dead = dead
             self._suspects = suspects
             self.wake()
         while self._events:
             text, data = self._events.popleft()
-            self._parts.recorder.emit(CONNECTIONS_RESET, text, **data)
+            self._recorder.emit(CONNECTIONS_RESET, text, **data)
 
-    def _list_isolated(self) -> Iterator[tuple[str, _Suspect]]:
+    def _list_isolated_pods(self) -> Iterator[tuple[str, _Suspect]]:
         """While a guard holds the fence, a set's agent deletes the lost primary itself."""
-        isolated = find_isolated(self._parts.cluster_state.records)
+        isolated = self._list_isolated()
         for pod in self._cache.list_departed(POD) if isolated else ():
-            if is_instance(pod, self._parts.cluster_name) and (instance_of(pod), node_of(pod)) in isolated:
+            if is_instance(pod, self._cluster_name) and (instance_of(pod), node_of(pod)) in isolated:
                 yield uid_of(pod), _Suspect(namespace_of(pod), name_of(pod), "")
 
     def run_once(self) -> None:
@@ -146,7 +167,7 @@ class ResetOrders(Chore):
         """A pod that was deleted by force has left no other trace that this leader is sure to know."""
         found = self._kube.get(self._orders_path)
         for uid, order in read_orders(found).items():
-            since = self._clock() - max(self._parts.now() - order.taken_at, 0.0)
+            since = self._clock() - max(self._now() - order.taken_at, 0.0)
             if order.node:  # an earlier release wrote too little
                 self._taken[uid] = _Taken(_recall_pod(uid, order), order.fence, since, order.ends_with_return, order)
         self._written = {key for key in found.get("data") or {} if not key.startswith(SESSIONS_KEY)}
@@ -162,7 +183,7 @@ class ResetOrders(Chore):
             gone_for_s = departure.gone_for_s
         elif suspect.is_abandoned:
             deleted_at = parse_time(pod["metadata"].get("deletionTimestamp")) - deletion_grace_of(pod)
-            gone_for_s = max(self._parts.now() - deleted_at - 1, 0.0)  # Kubernetes has whole seconds
+            gone_for_s = max(self._now() - deleted_at - 1, 0.0)  # Kubernetes has whole seconds
         elif not (is_removed_by_force(pod) or suspect.is_stopped):
             return None
         if not addresses_of(pod) or (has_ended(pod) and not suspect.is_stopped):
@@ -184,7 +205,7 @@ class ResetOrders(Chore):
                 continue
             taken.is_reused |= self._cache.census.is_address_reused(pod, taken.order.ports, is_node_up=is_node_up)
             if not taken.is_reused and self._cache.staleness_s(POD) < STALE_S:
-                orders[uid] = encode(replace(taken.order, checked=repr(self._parts.now()), is_first=is_first))
+                orders[uid] = encode(replace(taken.order, checked=repr(self._now()), is_first=is_first))
         written = self._written or set()
         if patch := dict.fromkeys(written) | orders:
             self._written = written | orders.keys()  # a request that fails may still take effect
@@ -199,7 +220,7 @@ class ResetOrders(Chore):
             ports=list_ports(pod, services),
             node=node_of(pod),
             fence=taken.fence,
-            taken_at=self._parts.now() - (self._clock() - taken.since),
+            taken_at=self._now() - (self._clock() - taken.since),
             is_on_host_network=_is_on_host_network(pod),
             ends_with_return=taken.ends_with_return,
         )
@@ -215,7 +236,7 @@ class ResetOrders(Chore):
             if is_early or (taken.told and now - taken.told_at < _EVENT_EVERY_S) or taken.order is None:
                 continue
             if gaps is None:
-                gaps = find_gaps(self._kube, self._parts.settings.namespace, self._cache.list(NODE), reports)
+                gaps = find_gaps(self._kube, self._settings.namespace, self._cache.list(NODE), reports)
             taken.told, taken.told_at = tally, now
             node, pod = node_of(taken.pod), taken.order.pod
             data = {"node": node, "pod": pod, "uid": uid, "fence": taken.fence, **asdict(tally)}
@@ -227,7 +248,7 @@ class ResetOrders(Chore):
             )
             data |= {"is_skipped": is_skipped}
             self._events.append((f"connections to pod {pod} that were reset: {tally.reset}", data))
-            self._parts.wake()
+            self._wake()
 
     def _forget_deleted_nodes(self) -> None:
         reported = self._kube.get(self._reports_path).get("data") or {}

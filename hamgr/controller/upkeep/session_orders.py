@@ -6,7 +6,7 @@ The leader says whose sessions may be ended. The resetter then tests that their 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -22,14 +22,18 @@ from hamgr.api.resets import (
     read_session_orders,
 )
 from hamgr.cib.durations import parse_ms
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.chore import Chore
-from hamgr.controller.parts import Parts
+from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.upkeep.resets import STALE_S, list_ports, note_tallies
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, NODE, POD, SERVICE, Obj, is_instance, namespace_of
 from hamgr.kube.pods import addresses_of, has_ended, node_of
 from hamgr.planner.fence_cost import DETECTION_S
+from hamgr.protection.catalog import Catalog
 
 _BUSY_FOR_S = 20.0  # after the latest deletion
 _BUSY_S, _IDLE_S = 0.5, 600.0
@@ -67,13 +71,39 @@ class SessionOrders(Chore):
 
     pause_s = _BUSY_S
 
-    def __init__(self, kube: Kube, cache: Cache, parts: Parts, default_wait_s: float) -> None:
+    def __init__(
+        self,
+        kube: Kube,
+        cache: Cache,
+        settings: ControllerSettings,
+        cluster_name: str,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        catalog: Catalog | None,
+        awaited: set[str],
+        abandoned: list[Obj],
+        wake: Callable[[], None],
+        clock: Callable[[], float],
+        now: Callable[[], float],
+        default_wait_s: float,
+    ) -> None:
         super().__init__()
         self._kube = kube
         self._cache = cache
-        self._parts = parts
+        self._settings = settings
+        self._cluster_name = cluster_name
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._recorder = recorder
+        self._catalog = catalog
+        self._awaited = awaited
+        self._abandoned = abandoned
+        self._wake = wake
+        self._clock = clock
+        self._now = now
         self._default_wait_s = default_wait_s
-        self._orders_path = CONFIG_MAP.path(ORDERS, parts.settings.namespace)
+        self._orders_path = CONFIG_MAP.path(ORDERS, settings.namespace)
         self._silent_since: dict[str, float] = {}
         self._due: Mapping[str, float] = {}  # the part of those whose wait is over
         self._losses: dict[str, _Loss] = {}
@@ -84,12 +114,11 @@ class SessionOrders(Chore):
         self._events: deque[dict[str, Any]] = deque()
 
     def advance(self, dead: Collection[str]) -> None:
-        parts = self._parts
-        now = parts.clock()
+        now = self._clock()
         dead = {*dead, *filter(self._is_removed, self._due)}
-        self._silent_since = {node: self._silent_since.get(node, now) for node in dead | parts.awaited}
-        due = {node: self._silent_since[node] for node in dead - parts.awaited if self._is_wait_over(node)}
-        if due and parts.cluster.options().maintenance:
+        self._silent_since = {node: self._silent_since.get(node, now) for node in dead | self._awaited}
+        due = {node: self._silent_since[node] for node in dead - self._awaited if self._is_wait_over(node)}
+        if due and self._cluster.options().maintenance:
             due = {}
         if due != self._due:
             self._due = due
@@ -97,26 +126,25 @@ class SessionOrders(Chore):
         while self._events:
             data = self._events.popleft()
             text = f"sessions of deleted pods on {data['node']} that were ended: {data['reset']}"
-            parts.recorder.emit(SESSIONS_ENDED, text, **data)
+            self._recorder.emit(SESSIONS_ENDED, text, **data)
 
     def _is_removed(self, node: str) -> bool:
         """hamgr forgets a lost node whose Node object is deleted, and Kubernetes deletes its pods a minute later."""
-        is_known = node in self._parts.cluster_state.memberships or self._cache.get(NODE, node) is not None
-        return not is_known and self._parts.clock() - self._due[node] < _REMOVED_NODE_S
+        is_known = node in self._cluster_state.memberships or self._cache.get(NODE, node) is not None
+        return not is_known and self._clock() - self._due[node] < _REMOVED_NODE_S
 
     def _is_wait_over(self, node: str) -> bool:
-        parts = self._parts
-        if node in self._due or node in self._inherited or node in map(node_of, parts.abandoned):
+        if node in self._due or node in self._inherited or node in map(node_of, self._abandoned):
             return True
-        file = parts.cluster.file
+        file = self._cluster.file
         wait_s = parse_ms(file.fencing.wait) / 1000 if file and file.fencing.wait is not None else self._default_wait_s
-        return parts.clock() - self._silent_since[node] + DETECTION_S >= wait_s
+        return self._clock() - self._silent_since[node] + DETECTION_S >= wait_s
 
     def run_once(self) -> None:
         self.pause_s = _BUSY_S
         if self._written is None:
             self._inherit_orders()
-        due, now = self._due, self._parts.clock()
+        due, now = self._due, self._clock()
         ended = [(node, loss) for node, loss in self._losses.items() if node not in due]
         self._losses = {node: self._losses.get(node) or self._begin_loss(node, since) for node, since in due.items()}
         if now - self._inherited_at > _BUSY_FOR_S:
@@ -133,7 +161,7 @@ class SessionOrders(Chore):
 
     def _inherit_orders(self) -> None:
         found = self._kube.get(self._orders_path)
-        now = self._inherited_at = self._parts.clock()
+        now = self._inherited_at = self._clock()
         self._inherited = {
             order.node: _Loss(key, now - order.lost_for_s, dict(order.clients), changed_at=now)
             for key, order in read_session_orders(found).items()
@@ -141,8 +169,8 @@ class SessionOrders(Chore):
         self._written = {key for key in found.get("data") or {} if key.startswith(SESSIONS_KEY)}
 
     def _begin_loss(self, node: str, since: float) -> _Loss:
-        key = f"{SESSIONS_KEY}{self._parts.now():.0f}.{node}"[:_LONGEST_KEY]
-        return self._inherited.pop(node, None) or _Loss(key, since, changed_at=self._parts.clock())
+        key = f"{SESSIONS_KEY}{self._now():.0f}.{node}"[:_LONGEST_KEY]
+        return self._inherited.pop(node, None) or _Loss(key, since, changed_at=self._clock())
 
     def _note_clients(self, node: str, loss: _Loss) -> None:
         census = self._cache.census
@@ -155,13 +183,13 @@ class SessionOrders(Chore):
         loss.reused |= census.select_reused(loss.clients)
         loss.clients = {uid: own for uid, own in loss.clients.items() if uid not in loss.reused}
         if before != (set(loss.clients), loss.shared):
-            loss.changed_at = self._parts.clock()
+            loss.changed_at = self._clock()
 
     def _list_servers(self, lost: Collection[str]) -> list[Obj]:
         """Return the pods of protected workloads and of hamgr's own resources that are on other nodes."""
-        catalog = self._parts.catalog
+        catalog = self._catalog
         protected = (pod for each in (catalog.list_workloads() if catalog else ()) for pod in each.pods)
-        own = (pod for pod in self._cache.list(POD) if is_instance(pod, self._parts.cluster_name))
+        own = (pod for pod in self._cache.list(POD) if is_instance(pod, self._cluster_name))
         running = (pod for pod in (*protected, *own) if addresses_of(pod) and not has_ended(pod))
         return [pod for pod in running if node_of(pod) not in lost]
 
@@ -170,14 +198,14 @@ class SessionOrders(Chore):
         ports = self._find_ports(servers)
         for node, loss in self._losses.items():
             if loss.clients and ports and self._cache.staleness_s(POD) < STALE_S:
-                lost_for_s = round(self._parts.clock() - loss.since, 1)
-                orders[loss.key] = encode(SessionOrder(node, loss.clients, ports, lost_for_s, repr(self._parts.now())))
+                lost_for_s = round(self._clock() - loss.since, 1)
+                orders[loss.key] = encode(SessionOrder(node, loss.clients, ports, lost_for_s, repr(self._now())))
         written = self._written or set()
         if patch := dict.fromkeys(written) | orders:
             self._written = written | orders.keys()  # a request that fails may still take effect
             self._kube.patch_merge(self._orders_path, {"data": patch})
             self._written = set(orders)
-        self._written_at = self._parts.clock()
+        self._written_at = self._clock()
 
     def _find_ports(self, servers: Collection[Obj]) -> dict[str, tuple[int, ...]]:
         """Return them as `SessionOrder.servers`. On the host's network, the other ports belong to other programs."""
@@ -193,8 +221,8 @@ class SessionOrders(Chore):
         losses = [(node, loss) for node, loss in losses if loss.clients or loss.shared or loss.reused]
         if not losses:
             return
-        reports = read_reports(self._kube.get(CONFIG_MAP.path(REPORTS, self._parts.settings.namespace)))
-        now = self._parts.clock()
+        reports = read_reports(self._kube.get(CONFIG_MAP.path(REPORTS, self._settings.namespace)))
+        now = self._clock()
         for node, loss in losses:
             tally = note_tallies(loss.tallies, reports, loss.key)
             is_early = now - loss.changed_at < _FIRST_EVENT_AFTER_S and not tally.reset
@@ -208,5 +236,5 @@ class SessionOrders(Chore):
             data = {"node": node, "order": loss.key, **asdict(tally), "gaps": gaps, "shared": sorted(loss.shared)[:20]}
             if data != loss.told:
                 loss.told, loss.told_at = data, now
-                self._events.append(data | {"lost_at": self._parts.now() - (now - loss.since)})
-                self._parts.wake()
+                self._events.append(data | {"lost_at": self._now() - (now - loss.since)})
+                self._wake()

@@ -6,12 +6,13 @@ from functools import cached_property
 from typing import NamedTuple
 
 from hamgr.cib.model import Cib, Primitive
-from hamgr.cluster.claims import Claim
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import Source
 from hamgr.cluster.tree import tree
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.kube.objects import Obj
-from hamgr.planner.facts import ClaimFacts, Facts, NodeFacts
+from hamgr.kube.volumes import Claim
+from hamgr.planner.facts import ClaimFacts, Facts
 from hamgr.planner.snapshot import Snapshot
 
 EVERY_NODE = ""

@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 
 from hamgr.cib.model import Location, Primitive
 from hamgr.cib.scores import INFINITY
-from hamgr.cluster.claims import Claim
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import claims_used, pod_spec
-from hamgr.cluster.removal import running_on
+from hamgr.cluster.present import running_on
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
+from hamgr.kube.volumes import Claim
 from hamgr.planner.eligibility.situation import Exclusion, Situation
 from hamgr.scheduler.engine import assign_nodes
 

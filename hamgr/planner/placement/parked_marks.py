@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import reduce
 
 from hamgr.cib import history
+from hamgr.cib.cluster_options import read_options
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Colocation, Expression, Location, NodeState, Rule
 from hamgr.cluster.footprint import holdings_of
@@ -18,7 +19,6 @@ from hamgr.cluster.ties import bound_to, in_line_with, needing
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 from hamgr.scheduler.transition import Transition
-from hamgr.scheduler.unpack.status import read_options
 
 _PREFIX = "parked-"
 

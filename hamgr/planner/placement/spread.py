@@ -15,6 +15,7 @@ from datetime import datetime
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
+from hamgr.cib.cluster_options import read_options
 from hamgr.cib.directives import SpreadReplicas, SuspendConstraint
 from hamgr.cib.instances import base_of, names_instance, number_of
 from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, Primitive, Resource, ResourceHistory
@@ -26,7 +27,6 @@ from hamgr.cluster.tree import attributes_of, is_unique, numbers, tree
 from hamgr.planner.placement.node_bans import apply_node_rules, is_left_out
 from hamgr.scheduler.engine import assign_nodes
 from hamgr.scheduler.state import constants, entities
-from hamgr.scheduler.unpack.status import read_options
 
 _EVERY_NODE = ""
 _ABOVE_PREFERENCES = 100_000

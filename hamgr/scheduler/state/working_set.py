@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from typing import Any, Protocol
 
     from hamgr.cib import model
+    from hamgr.cib.cluster_options import ClusterOptions
     from hamgr.scheduler.state.entities import Colocation, Location, NodeScores, Ordering
-    from hamgr.scheduler.state.settings import ClusterOptions
 else:
     Protocol = object
 

@@ -7,44 +7,19 @@ operations tell about them in `histories`.
 from __future__ import annotations
 
 from hamgr.cib import model, rules
+from hamgr.cib.cluster_options import read_options
 from hamgr.cib.schema_upgrade import upgrade_schema
 from hamgr.cib.versions import Behavior
 from hamgr.scheduler.actions import failures
 from hamgr.scheduler.inputs import attributes
 from hamgr.scheduler.state.constants import Variant
 from hamgr.scheduler.state.entities import Resource
-from hamgr.scheduler.state.settings import ClusterOptions
 from hamgr.scheduler.state.working_set import VariantMethods, WorkingSet
 from hamgr.scheduler.unpack import histories, nodes, remote_nodes, resources
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
     from collections.abc import Mapping
-
-
-def read_options(cib: model.Cib, now: int) -> ClusterOptions:
-    """The cluster options in force."""
-    behavior = Behavior(cib.decide_as)
-    return ClusterOptions(
-        behavior.option_defaults | rules.values(cib.options, rules.Context(now=now), first_id="cib-bootstrap-options"),
-        may_panic=cib.have_quorum or cib.no_quorum_panic,
-        enable_unfencing=_uses_unfencing(cib, behavior),
-    )
-
-
-def _uses_unfencing(cib: model.Cib, behavior: Behavior) -> bool:
-    sets = [one for resource in cib.resources for one in _meta_sets(resource)]
-    wanted = {("provides", "unfencing")}
-    if behavior.tracks_unfencing_devices:
-        sets += cib.rsc_defaults
-        wanted.add(("requires", "unfencing"))
-    return any(wanted.intersection(one.pairs) for one in sets)
-
-
-def _meta_sets(resource: model.Resource) -> tuple[model.NvSet, ...]:
-    if isinstance(resource, model.Group):
-        return (*resource.meta, *(one for member in resource.members for one in member.meta))
-    return resource.meta + _meta_sets(resource.member) if isinstance(resource, model.Clone) else resource.meta
 
 
 def unpack(cib: model.Cib, now: int, variants: Mapping[int, VariantMethods] | None = None) -> WorkingSet:

@@ -513,7 +513,7 @@ def test_no_action_begins_beside_a_busy_loop_and_it_does_right_after(
 
     def step() -> None:
         work(0.2)
-        running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
+        running.controller._session._resources.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
         work(0.5)
         meanwhile.append(begun.is_set())
 
@@ -530,7 +530,7 @@ def test_actions_begin_beside_a_loop_that_waits(run: Any, store: Store, monkeypa
 
     def step() -> None:
         work(0.2)
-        running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
+        running.controller._session._resources.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
         meanwhile.append(begun.wait(3))
 
     in_one_round(running, monkeypatch, step)

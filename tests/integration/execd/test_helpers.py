@@ -9,6 +9,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from fixtures.supply import supply
 from structlog.testing import capture_logs
 
 from hamgr.cib import history
@@ -58,7 +59,7 @@ class Cluster(ClusterAccess):
     def write(self, update):
         executors = SimpleNamespace(get_boot_id=lambda _: "boot")
         parts = SimpleNamespace(cluster_state=self, executors=executors, transitions=self.transitions, now=float)
-        record_update(parts, replace(update, sender="n1", boot_id="boot"))
+        supply(record_update, parts, replace(update, sender="n1", boot_id="boot"))
 
     def membership(self, node):
         return MembershipState.MEMBER if node in self.states else None

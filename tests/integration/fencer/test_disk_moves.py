@@ -10,6 +10,7 @@ from fixtures.leader_world import at_once
 from fixtures.mortality import Fate, MortalKube
 from fixtures.protected_world import ProtectedWorld, make_volume
 from fixtures.sick_world import SickWorld
+from fixtures.supply import supply
 
 from hamgr.api.incident import text_of
 from hamgr.controller.protection.disk_mover import move_disks, take_back
@@ -104,7 +105,7 @@ def test_a_node_that_registers_again_stays_tainted_until_it_reports_the_unmount(
 
     def sweep(kube):
         leader.kube.put_unchanged(NODE, world.get_node("n3"))
-        TaintSweeper(leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
         return has_taint(world.get_node("n3"), FENCED)
 
     for mortal in list_mortal_gateways(world):
@@ -133,7 +134,7 @@ def test_a_sick_nodes_fence_taint_becomes_a_preference_once_it_keeps_another_pod
     )
 
     def sweep():
-        TaintSweeper(leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
         return [each["effect"] for each in leader.kube.find(NODE, "n3")["spec"]["taints"]]
 
     assert sweep() == ["NoSchedule"]
@@ -159,7 +160,7 @@ def test_a_sick_node_stays_closed_until_the_disk_has_left_unless_no_other_node_t
     def stays_closed():
         leader.time += 1
         leader.kube.change(NODE, "n3", spec={"taints": [FENCE_TAINT]})
-        TaintSweeper(leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
         return has_taint(leader.kube.find(NODE, "n3"), FENCED)
 
     refusal = {"type": "PodScheduled", "reason": "Unschedulable", "message": "1 node(s) had untolerated taint"}

@@ -6,6 +6,7 @@ from dataclasses import fields
 
 import pytest
 from fixtures.leader_world import World
+from fixtures.supply import supply
 
 from hamgr.api import requests as api
 from hamgr.api.exits import WHEN, Exit, name_of
@@ -32,7 +33,7 @@ def test_a_request_is_read_as_it_was_written(kind: str) -> None:
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_leader_has_a_handler_for_each_request(kind: str) -> None:
     world = World()
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     assert KINDS[kind] in handlers._handlers
 
 
@@ -57,7 +58,7 @@ def test_what_a_leader_does_not_understand_it_refuses(kind: str, version: int, b
 
 def test_what_is_not_understood_has_no_effect() -> None:
     world = World.at_rest()
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     order = Queued("1", "standby", {"node": "n1", "on": True}, "root@n2", 0.0, VERSION + 1)
     with pytest.raises(Exception, match="upgrade hamgrd"):
         handlers.carry_out(order)

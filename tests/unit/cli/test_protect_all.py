@@ -16,7 +16,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.cli import protect
 from hamgr.kube.objects import DEPLOYMENT, NAMESPACE, PV, PVC
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 
 DB = "default/deployment/db"
 ONLY_THE_LABEL = {"metadata": {"labels": PROTECTED}}

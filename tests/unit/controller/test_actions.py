@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from fixtures.leader_world import REGISTRY, ModelEtcd, ModelLeadership, World
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cib.history import Result
@@ -37,13 +38,13 @@ class DemoCluster:
         self.effects: list[Effect] = []
         self.world = World()
         self.cluster_state = ClusterState(WriteQueue(ModelLeadership(ModelEtcd())))  # type: ignore[arg-type]
-        parts: Any = replace(
+        self.actions = supply(
+            TransitionActions,
             self.world.parts,
             settings=ControllerSettings("n3"),
             cluster_state=self.cluster_state,
             now=lambda: 1000.9,
         )
-        self.actions = TransitionActions(parts)
 
     @property
     def ops(self) -> list[Op]:

@@ -297,7 +297,7 @@ def test_nobody_is_promoted_beside_a_master_whose_node_is_in_maintenance() -> No
     (node,) = world.where("db:0")
     world.order("maintenance", node=node, on=True)
     world.rest()
-    assert (world.done, world.violations, world.leader.refusals.waiting) == ([], [], False)
+    assert (world.done, world.violations, world.leader.resources.refusals.waiting) == ([], [], False)
     assert any("writes to db:0 wait while no replica acknowledges" in one.text for one in findings(world))
 
 

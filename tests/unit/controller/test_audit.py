@@ -114,8 +114,8 @@ def at_rest() -> World:
 
 
 def look(world: World, *pods: dict[str, Any]) -> list[Kind]:
-    world.leader.audit(pods)
-    return [finding.kind for finding in world.leader.auditor.findings]
+    world.leader.resources.audit(pods)
+    return [finding.kind for finding in world.leader.resources.auditor.findings]
 
 
 def default(node: str, **how: Any) -> dict[str, Any]:

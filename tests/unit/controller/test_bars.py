@@ -14,9 +14,10 @@ from hamgr.cluster.records import Records
 from hamgr.cluster.state import STATE, recorded
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import load_yaml
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.planner import codec
 from hamgr.planner.eligibility.templates import TemplateFit
-from hamgr.planner.facts import ClaimFacts, Facts, NodeFacts, trim_workload
+from hamgr.planner.facts import ClaimFacts, Facts, trim_workload
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.planner.stages import plan

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from fixtures.leader_world import World
+from fixtures.supply import supply
 
 from hamgr.cluster.fence_targets import PodTarget
 from hamgr.controller.disks.care import DiskCare
@@ -79,7 +80,7 @@ def test_a_fence_has_to_prove_its_disk_gone() -> None:
 
 def test_its_claim_is_kept_from_being_deleted() -> None:
     def orders(world: World) -> list[tuple[str, str, str]]:
-        DiskCare(world.parts, world.leader.disks, world.cache, Workloads(None)).advance()
+        supply(DiskCare, world.parts, world.leader.resources.disks, world.cache, Workloads(None)).advance()
         return [(op.agent, op.task, op.resource) for op in world.executor.in_flight if op.task == "protect"]
 
     assert orders(serving(ArrayAgent())) == [("volume", "protect", "default/data")]

@@ -7,6 +7,7 @@ import pytest
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 from fixtures.leader_world import FILE, POWER_FENCING, ModelEtcd, ModelLeadership, World, published_by, reporter_of
+from fixtures.supply import supply
 
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -81,7 +82,7 @@ def make_fence(node, failed="", at=0.0):
 
 def test_crash_is_fenced_at_once_after_fences_for_a_resource():
     world = World.at_rest()
-    guard = FenceGuard(world.parts, SimpleNamespace(staleness_s=lambda: 0.0), None, lambda _node: "")
+    guard = supply(FenceGuard, world.parts, SimpleNamespace(staleness_s=lambda: 0.0), None, lambda _node: "")
     past = [make_fence("n1", "other", world.time)] * 5
     assert guard.refusal("n1", past, 0.0).code == "fence-loop"
     world.lose("n1")
@@ -120,7 +121,7 @@ def test_cleanup_forgets_a_removed_resource_that_cannot_stop_unless_it_holds_som
         world.apply(text)
         run_broken(world, ("monitor", "stop"), 3)
     request = SimpleNamespace(kind="cleanup", version=1, body={"resource": "other"}, by="root")
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(request)
     recorded = {entry.id for state in world.cluster.cib().node_states for entry in state.resources}
     assert ("other" not in recorded) == is_forgotten
 

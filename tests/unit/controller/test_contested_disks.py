@@ -4,12 +4,11 @@ from copy import deepcopy
 
 import pytest
 from fixtures.protected_world import READY, ProtectedWorld
+from fixtures.supply import supply
 
 from hamgr.api.incidents import incidents
-from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.overlaps import Overlaps
-from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.record_json import read_record
@@ -35,7 +34,7 @@ def world():
 
 
 def explain_contest(world, node="n3"):
-    (target,) = describe_protected(world.parts, node)
+    (target,) = world.permission.describe_protected(node)
     return target.contested
 
 
@@ -148,7 +147,7 @@ def test_the_waiting_pod_of_a_dead_node_is_not_replaced_beside_the_server(world)
 def test_an_operator_cannot_fence_a_pod_during_its_rollout(world):
     roll_out(world)
     with pytest.raises(Refusal, match="To undo the rollout"):
-        find_protected_target(world.parts, "db-1")
+        world.find_fence_target("db-1")
 
 
 def crash(world):
@@ -204,7 +203,10 @@ def test_hamgr_attaches_no_disk_for_two_pods(world):
 
 @pytest.mark.parametrize("is_intended", [False, True])
 def test_two_running_pods_are_critical_and_no_incident_vouches_for_their_data(world, is_intended):
-    overlaps = Overlaps(world.catalog, Journal(world.parts, lambda *_: None))
+    overlaps = Overlaps(
+        world.catalog,
+        supply(Journal, world.parts, lambda *_: None),
+    )
     world.labelled.change(DEPLOYMENT, "db", metadata=SHARED if is_intended else {})
     world.add_pod("db", 2, "n3", RUNNING)
     overlaps.advance()

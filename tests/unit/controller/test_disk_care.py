@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from fixtures.bound_claims import make_bound_claim, refer_to
 from fixtures.leader_world import Told, World, cluster_file
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cluster.membership import MembershipState
@@ -66,7 +67,7 @@ class Objects:
 
 
 def care_of(world: World, objects: Objects) -> DiskCare:
-    return DiskCare(world.parts, world.leader.disks, objects, Workloads(None))  # type: ignore[arg-type]
+    return supply(DiskCare, world.parts, world.leader.resources.disks, objects, Workloads(None))  # type: ignore[arg-type]
 
 
 def settled(objects: Objects) -> World:
@@ -87,8 +88,10 @@ def test_the_claim_gets_the_finalizer_and_its_reclaim_policy_is_told_once() -> N
     told = [text for code, text in world.told if code == "reclaim-policy-delete"]
     assert len(told) == 1
     assert "PersistentVolume pv-1 has reclaim policy Delete" in told[0]
-    assert [notice.code for notice in world.leader.disks.notices(world.cluster.cib())] == ["reclaim-policy-delete"]
-    assert list(world.leader.disks.findings(world.cluster.cib())) == [], "it is no warning"
+    assert [notice.code for notice in world.leader.resources.disks.notices(world.cluster.cib())] == [
+        "reclaim-policy-delete"
+    ]
+    assert list(world.leader.resources.disks.findings(world.cluster.cib())) == [], "it is no warning"
 
 
 def test_the_next_leader_does_not_tell_it_again() -> None:
@@ -101,9 +104,10 @@ def test_the_next_leader_does_not_tell_it_again() -> None:
     care_of(world, objects).advance()
     assert "reclaim-policy-delete" in dict(world.told)
     next_one = Told(None, Kept(), world.parts.now)  # type: ignore[arg-type]
-    DiskCare(
-        replace(world.parts, recorder=next_one),
-        world.leader.disks,
+    supply(
+        DiskCare,
+        SimpleNamespace(**vars(world.parts) | {"recorder": next_one}),
+        world.leader.resources.disks,
         objects,  # type: ignore[arg-type]
         Workloads(None),
     ).advance()
@@ -113,7 +117,7 @@ def test_the_next_leader_does_not_tell_it_again() -> None:
 def test_only_the_fence_of_the_node_where_it_is_on_record_is_held() -> None:
     objects = Objects()
     world = settled(objects)
-    doomed = world.leader.disks.doomed
+    doomed = world.leader.resources.disks.doomed
     assert doomed("n1") == ""
     objects.claim["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     assert doomed("n1").startswith("claim default/data is being deleted")
@@ -131,7 +135,7 @@ def test_a_disk_that_somebody_deletes_holds_the_fence_of_a_lost_node_only_if_its
     """One such claim kept all databases of a crashed host from being started elsewhere."""
     objects = Objects()
     world = settled(objects)
-    held = world.leader.disks.holding_fence
+    held = world.leader.resources.disks.holding_fence
     objects.claim["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["hamgr.io/in-use"]}
     assert held("n1").startswith("claim default/data is being deleted"), "it serves there, and could nowhere else"
     world.cluster_state.set_membership("n1", MembershipState.LOST)
@@ -206,7 +210,7 @@ def test_a_second_user_of_a_disk_is_not_started_and_comes_up_when_the_first_is_g
     assert (len(world.where("db")), world.where("dump")) == (1, [])
     told = [
         (found.code, found.resource)
-        for found in world.leader.disks.findings(world.cluster.cib())
+        for found in world.leader.resources.disks.findings(world.cluster.cib())
         if found.code == "disk-shared"
     ]
     assert told == [("disk-shared", "dump")]
@@ -244,7 +248,7 @@ def test_nothing_is_sent_away_from_a_disk_that_a_foreign_pod_would_keep(kind: st
     """The database was stopped, and stayed so until the backup had ended."""
     objects = Objects()
     world = settled(objects)
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     backup = {"metadata": {"name": "backup", "namespace": "default"}, "spec": spec, "status": {"phase": "Running"}}
     objects.pods.append(backup)
@@ -269,7 +273,7 @@ def test_nothing_is_sent_away_from_a_disk_that_a_foreign_pod_would_keep(kind: st
 def test_nor_is_a_node_emptied_on_which_one_would() -> None:
     objects = Objects()
     world = settled(objects)
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
     with pytest.raises(Refusal, match=r"the resources on n1 would be down .* pod default/backup"):
@@ -282,7 +286,7 @@ def test_nor_is_a_node_emptied_on_which_one_would() -> None:
 def test_nor_is_anything_restarted_that_could_not_start_beside_it() -> None:
     objects = Objects()
     world = settled(objects)
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
     for resource in ("database", "disk", "db"):
@@ -307,7 +311,7 @@ resources:
     (free,), (used,) = world.where("disk:0"), world.where("disk:1")
     spec = {"nodeName": used, "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data-1"}}]}
     objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     with pytest.raises(Refusal, match="another pod keeps disk:1"):
         handlers.carry_out(Request("1", "ban", {"resource": "set", "node": used}, "me", 0.0))
     handlers.carry_out(Request("2", "ban", {"resource": "set", "node": free}, "me", 0.0))
@@ -330,7 +334,7 @@ resources:
     (used,) = world.where("disk:1")
     spec = {"nodeName": used, "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data-1"}}]}
     objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     with pytest.raises(Refusal, match=r"an instance of set would be down .* keeps disk:1"):
         handlers.carry_out(Request("1", "restart", {"resource": "set"}, "me", 0.0))
 

@@ -11,19 +11,17 @@ from fixtures.leader_world import REGISTRY, SPECS
 from hamgr.api.status import CRITICAL, WARNING
 from hamgr.cib.model import Cib
 from hamgr.cluster.claims import shared_disks
+from hamgr.cluster.disk_findings import attached_twice, doubled_disks, reclaim_policies
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.disks.care import finalizer_orders, freed_claims, kept_claims, unmanaged
 from hamgr.controller.disks.findings import (
-    attached_twice,
     busy_workloads,
     changed_templates,
     doomed_disk,
     doomed_disks,
-    doubled_disks,
     foreign_users,
     missing_workloads,
     multi_attach_disks,
-    reclaim_policies,
     shared_disk_findings,
 )
 from hamgr.kube.objects import Obj, lent_template

@@ -1,23 +1,21 @@
 """Protected Deployments without a disk, and DNS pods, on a node that dies."""
 
-from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 from fixtures.protected_world import READY
 from fixtures.sick_world import DB, SickWorld
+from fixtures.supply import supply
 
 from hamgr.api.incident import text_of
-from hamgr.controller.fencing.protected_targets import describe_protected, make_current_judge
 from hamgr.controller.protection.diskless import DisklessPods
-from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.doctor.subject import describe_protected as describe_subjects
 from hamgr.kube.errors import Conflict, Forbidden
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, SERVICE, revision_of
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 
 SHOP = "default/deployment/shop"
 
@@ -43,7 +41,9 @@ class ShopWorld(SickWorld):
             delete=self._delete,
         )
         self.replacement = ListedPodReplacement(kube, lambda _node: self.is_back)
-        return DisklessPods(self.parts, self.leader, self.catalog, self.replacement)
+        return supply(
+            DisklessPods, self.parts, self.leader.fences, self.leader.node_monitor, self.permission, self.replacement
+        )
 
     def advance(self, seconds=0.2):
         super().advance(seconds)
@@ -145,7 +145,7 @@ def test_no_pod_leaves_a_dead_node_while_fencing_is_disabled(world):
     world.text = world.text.replace("options:\n", "options:\n  fencing-enabled: false\n")
     world.lead()
     world.crash("n2")
-    world.leader.list_fenced_nodes = lambda: {"n2"}  # its fence began before the option was set
+    world.leader.node_monitor.list_fenced_nodes = lambda: {"n2"}  # its fence began before the option was set
     world.pass_time(20)
     assert (world.deleted, "fencing is disabled" in world.read_reason()) == ([], True)
 
@@ -219,7 +219,7 @@ def test_a_refused_deletion_is_reported_and_keeps_no_other_pod_there(world):
 
 def test_it_is_no_part_of_the_fence_of_a_database_and_does_not_delay_that(world):
     world.add_pod("shop", 2, "n3", READY)
-    assert [each.name for each in describe_protected(world.parts, "n3")] == [DB]
+    assert [each.name for each in world.permission.describe_protected("n3")] == [DB]
     world.crash("n3")
     world.pass_time(1)
     assert (len(world.fencer.running), world.deleted) == (1, [])
@@ -228,19 +228,20 @@ def test_it_is_no_part_of_the_fence_of_a_database_and_does_not_delay_that(world)
 @pytest.mark.parametrize("name", [SHOP, "shop-1", "default/shop-1"])
 def test_a_fence_or_a_drill_of_it_is_refused_with_the_reason(world, name):
     with pytest.raises(Refusal, match="has no disk, so there is nothing to fence"):
-        find_protected_target(world.parts, name)
+        world.find_fence_target(name)
 
 
 def test_the_doctor_judges_it_on_each_of_its_nodes(world):
     world.add_pod("shop", 2, "n3", READY)
-    judge, catalog = make_current_judge(world.parts, world.kube), world.catalog
+    judge, catalog = world.permission.make_judge(), world.catalog
     subjects = describe_subjects(judge, catalog.list_workloads(), catalog.list_placements())
     assert [(each.id, each.node) for each in subjects] == [(DB, "n3"), (SHOP, "n2"), (SHOP, "n3")]
 
 
 @pytest.mark.parametrize("replaces_dns", [False, True])
 def test_of_the_pods_in_kube_system_only_those_of_the_dns_service_are_replaced_and_only_on_request(world, replaces_dns):
-    object.__setattr__(world.parts, "settings", replace(world.parts.settings, replaces_dns=replaces_dns))
+    world.settings["replaces_dns"] = replaces_dns
+    world.lead()
     spec = {"selector": {"app": "dns"}, "ports": [{"port": 53}]}
     world.kube.put(SERVICE, {"metadata": {"name": "names", "namespace": "kube-system"}, "spec": spec})
     for name, app, kind in (("dns", "dns", "ReplicaSet"), ("cache", "dns", "DaemonSet"), ("other", "x", "ReplicaSet")):
@@ -290,7 +291,8 @@ def add_platform_pod(world, deployment, node, **spec):
 
 
 def list_deployments(world, *names):
-    object.__setattr__(world.parts, "settings", replace(world.parts.settings, replaced_deployments=names))
+    world.settings["replaced_deployments"] = names
+    world.lead()
 
 
 def test_only_the_listed_deployments_of_kube_system_are_replaced_and_only_after_the_wait(world):

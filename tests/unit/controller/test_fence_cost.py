@@ -42,7 +42,7 @@ def move_disk(world, detach_s, attach_s):
     changes = [("ADDED", new, attach_s), ("MODIFIED", attached, 60), ("MODIFIED", leaving, detach_s)]
     old = None
     for change, attachment, lasts_s in [*changes, ("DELETED", leaving, 0)]:
-        world.leader.disks.timing.note_change(change, attachment, old)
+        world.leader.timing.note_change(change, attachment, old)
         world.advance(lasts_s)
         old = attachment
 
@@ -128,7 +128,7 @@ def test_a_primary_or_a_fast_disk_on_the_node_cancels_the_wait(task, other_ms, w
 def test_status_why_and_previews_use_the_same_times(monkeypatch):
     world, _ = serve()
     move_disk(world, 20, 10)
-    (notice,) = world.leader.disks.timing.list_notices()
+    (notice,) = world.leader.timing.list_notices()
     assert "20.0 s to detach (measured) and 10.0 s to attach (measured)" in notice.text
     live = read_as_command(world)
     assert live.usual_ms()["database"] == 30_000
@@ -162,7 +162,7 @@ def test_an_overdue_detach_is_learned_only_if_it_repeats_on_a_live_node(is_lost,
         time_until_fence(world, "n1")
     for detach_s in detaches_s:
         move_disk(world, detach_s, 5)
-    (times,) = set(world.leader.disks.timing.estimate().values())
+    (times,) = set(world.leader.timing.estimate().values())
     assert times.detach_ms == learned_s * 1000
 
 
@@ -190,6 +190,6 @@ def test_an_attach_that_the_attacher_had_to_repeat_is_not_measured():
     new = {"metadata": {"name": "va", "uid": "u"}, "spec": {"attacher": "d", "nodeName": "n1"}}
     failed = new | {"status": {"attachError": {"message": "the machine is busy"}}}
     for attachment, old in ((new, None), (failed, new), (new | {"status": {"attached": True}}, failed)):
-        world.leader.disks.timing.note_change("MODIFIED" if old else "ADDED", attachment, old)
+        world.leader.timing.note_change("MODIFIED" if old else "ADDED", attachment, old)
         world.advance(16)
     assert world.parts.cluster_state.storage_samples == {}

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from fixtures.leader_world import FILE, World, cluster_file
+from fixtures.supply import supply
 
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.fencer.reasons import Reason, reason
@@ -18,8 +19,8 @@ FRESH = SimpleNamespace(staleness_s=lambda: 0.0)
 
 def refusal(world: World, past: list[FenceRecord], back_s: float = 0.0, doomed: str = "") -> Reason | None:
     """Why n1 may not be fenced, by a clock that was set back by so much."""
-    parts = replace(world.parts, now=lambda: world.time - back_s)
-    guard = FenceGuard(parts, FRESH, None, lambda _node: doomed)  # type: ignore[arg-type]
+    parts = SimpleNamespace(**vars(world.parts) | {"now": lambda: world.time - back_s})
+    guard = supply(FenceGuard, parts, FRESH, None, lambda _node: doomed)  # type: ignore[arg-type]
     return guard.refusal("n1", past, world.leader.fences.changed_at("n1"))
 
 
@@ -115,7 +116,10 @@ def fence_others(world: World, **found: object) -> list[FenceRecord]:
 )
 def test_only_fences_that_take_something_use_up_the_limit(found: dict[str, object], counts: bool) -> None:
     world = World.at_rest()
-    past, guard = fence_others(world, **found), FenceGuard(world.parts, FRESH, None, lambda _node: "")
+    past, guard = (
+        fence_others(world, **found),
+        supply(FenceGuard, world.parts, FRESH, None, lambda _node: ""),
+    )
     assert (refusal(world, past) is not None) is counts
     assert [each.code for each in guard.report_limit(past)] == ["fence-limit"] * counts
     world.time += 600

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
-from fixtures.fences import a_record
 from fixtures.leader_world import ModelEtcd, ModelLeadership, World
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cib.history import Result
@@ -14,7 +14,6 @@ from hamgr.cib.model import Agent, OpRecord
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.controller.fencing.results import FenceResults
-from hamgr.fencer.records import Outcome
 
 VOLUME, POD = Agent("ocf", "volume", "hamgr"), Agent("ocf", "pod", "hamgr")
 
@@ -37,8 +36,10 @@ def fence_results(cluster_state: ClusterState) -> FenceResults:
 
 
 def results(cluster_state: ClusterState, world: World) -> FenceResults:
-    parts = replace(world.parts, cluster_state=cluster_state, leader_id="leader-7", now=lambda: 1000.9)
-    return FenceResults(parts, world.leader.fences)
+    parts = SimpleNamespace(
+        **vars(world.parts) | {"cluster_state": cluster_state, "leader_id": "leader-7", "now": lambda: 1000.9}
+    )
+    return supply(FenceResults, parts)
 
 
 def operations(cluster_state: ClusterState) -> dict[str, list[str]]:
@@ -89,17 +90,12 @@ def test_the_stop_is_the_newest_operation_and_this_leaders(
     assert "leader-7" in stop.transition_key
 
 
-def test_a_fenced_node_is_down_with_nothing_on_it_and_that_fence_is_settled(cluster_state: ClusterState) -> None:
-    world = World()
-    fence = replace(a_record(), outcome=Outcome.SUCCEEDED)
-    world.leader.fences.note(fence)
-    results(cluster_state, world).fenced("n1")
-    assert (cluster_state.state("n1").resources, cluster_state.membership("n1")) == ((), MembershipState.FENCED)
-    assert cluster_state.settled_fence("n1") == fence.id
-
-
-def test_a_node_that_was_fenced_by_nobody_we_know_of_is_settled_all_the_same(
-    cluster_state: ClusterState, fence_results: FenceResults
-) -> None:
-    fence_results.fenced("n1")
-    assert (cluster_state.membership("n1"), cluster_state.settled_fence("n1")) == (MembershipState.FENCED, "")
+def test_a_fenced_node_is_down_with_nothing_on_it_and_that_fence_is_settled() -> None:
+    world, node = World.serving()
+    world.lose(node)
+    world.advance()
+    (fence,) = world.leader.fences.running
+    world.fenced(fence)
+    state = world.cluster_state
+    assert (state.state(node).resources, state.membership(node)) == ((), MembershipState.FENCED)
+    assert state.settled_fence(node) == fence.id

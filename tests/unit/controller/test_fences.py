@@ -181,11 +181,11 @@ def test_what_a_fence_has_left_is_gone_on_with_while_its_node_is_away() -> None:
     fenced = replace(a_record(), outcome=Outcome.SUCCEEDED)
     leader = Leader(fenced)
     leader.rejoin.unclean.add("n1")
-    leader.fences.go_on_with_leftovers(["n1", "n2"])
+    leader.fences.follow_fenced_nodes(["n1", "n2"], [])
     assert leader.left == ["n1"]
     assert (leader.fences.leftover("n1"), leader.fences.leftover("n2")) == (f"a taint of {fenced.id}", "")
     leader.rejoin.unclean.clear()
-    leader.fences.go_on_with_leftovers(["n1", "n2"])
+    leader.fences.follow_fenced_nodes(["n1", "n2"], [])
     assert leader.left == ["n1"]
 
 
@@ -274,11 +274,11 @@ def test_only_a_fence_of_the_whole_node_that_succeeded_keeps_it_out_until_it_is_
     leader.rejoin.unclean.update(("n1", "n2"))
     fences.note(ended(a_record(target=DB)))
     fences.note(ended(a_record(), Outcome.FAILED))
-    fences.look_for_returns(["n1", "n2"])
+    fences.follow_fenced_nodes([], ["n1", "n2"])
     assert (fences.cleared("n1"), leader.rejoin.asked) == (True, [])
     fenced = ended(a_record())
     fences.note(fenced)
-    fences.look_for_returns(["n1", "n2"])
+    fences.follow_fenced_nodes([], ["n1", "n2"])
     assert (fences.cleared("n1"), leader.rejoin.asked) == (False, ["n1"])
     assert fences.last_of("n1") == fenced
     fences.forgive(fenced)

@@ -17,10 +17,10 @@ def forget(resources=(), cached=None, live=None):
         metadata = {part: {key: value for key, value in patch[part].items() if value is not None} for part in patch}
         return {"metadata": metadata | {"name": "data", "namespace": "shop"}}
 
-    parts, leadership = Mock(), Mock()
-    parts.cluster.configured.primitives = dict.fromkeys(resources)
+    cluster, leadership = Mock(), Mock()
+    cluster.configured.primitives = dict.fromkeys(resources)
     kube, cache = SimpleNamespace(get=lambda _: make_claim(live)), SimpleNamespace(list=lambda _: [make_claim(cached)])
-    forget_set(parts, kube, cache, leadership, ForgetSet("db"))()
+    forget_set(cluster, kube, cache, leadership, ForgetSet("db"))()
     return leadership.fenced_txn.call_args.kwargs["deletes"]
 
 

@@ -80,7 +80,7 @@ def barred(*nodes: str) -> World:
     world = World("cluster: test\nnodes: [n1, n2, n3]\nresources: [{id: db, agent: volume, params: {claim: data}}]")
     term = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a"]}]}
     pv = {"metadata": {"name": "pv-1"}, "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
-    world.leader.disks.describe_claims = lambda: {"default/data": ClaimFacts.of(None, pv)}
+    world.leader.resources.disks.describe_claims = lambda: {"default/data": ClaimFacts.of(None, pv)}
     world.observations.node_object = lambda name: {"metadata": {"labels": {"zone": "b" if name in nodes else "a"}}}
     world.settle()
     return world

@@ -70,7 +70,7 @@ def test_not_so_one_that_has_come_to_its_end_meanwhile() -> None:
 
 def test_nor_is_it_started_for_a_cleanup_that_finds_it_in_trouble() -> None:
     world = World.at_rest(FILE)
-    world.leader.start_records.forget("n1", "db")
+    world.leader.resources.start_records.forget("n1", "db")
     world.transitions.reschedule("cleaned up")
     assert begun(probed(world)) == []
 

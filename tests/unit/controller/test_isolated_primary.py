@@ -139,7 +139,7 @@ def test_the_invariant_blocks_a_promotion_that_passes_the_fence_without_a_proof(
     world = SetWorld.at_rest(PAIR)
     world.lose_primary(Phase.DELETE)
     monkeypatch.setattr(isolated, "find_isolated", lambda _records: {(world.old, world.lost)})
-    assert [wait.code for wait in plan(world.leader.observe()).violations] == ["single-primary"]
+    assert [wait.code for wait in plan(world.leader.resources.observe()).violations] == ["single-primary"]
 
 
 def test_the_invariant_blocks_a_start_on_the_old_disk_despite_a_proof(monkeypatch):
@@ -148,7 +148,7 @@ def test_the_invariant_blocks_a_start_on_the_old_disk_despite_a_proof(monkeypatc
     world.run()
     directive = isolated.PassFence
     monkeypatch.setattr(isolated, "PassFence", lambda name, node, _may_start, why: directive(name, node, True, why))
-    assert {wait.code for wait in plan(world.leader.observe()).violations} == {"single-writer"}
+    assert {wait.code for wait in plan(world.leader.resources.observe()).violations} == {"single-writer"}
 
 
 def test_the_disk_of_a_removed_set_is_not_stopped_while_its_server_is_being_demoted():
@@ -224,7 +224,9 @@ def test_a_promotion_after_the_fence_of_the_primary_waits_for_no_other_fence(ans
 def test_other_sets_keep_fences_in_order(answers, setting):
     answers[ISOLATE] = Ocf.ERR_UNIMPLEMENTED
     world = lose_zone(PAIR.replace("promote_after: replication-proof", setting), primary_first=False)
-    assert not any(isinstance(each, isolated.PassFence) for each in plan(world.leader.observe()).cib.directives)
+    assert not any(
+        isinstance(each, isolated.PassFence) for each in plan(world.leader.resources.observe()).cib.directives
+    )
     assert not world.successors()
 
 
@@ -245,9 +247,9 @@ def test_the_status_says_why_no_replica_is_promoted_while_the_fence_hangs(answer
     world, answers[ISOLATE] = SetWorld.at_rest(PAIR), Ocf.ERR_GENERIC
     world.lose_primary()
     world.run()
-    (finding,) = world.leader.isolations.list_findings()
+    (finding,) = world.leader.resources.isolations.list_findings()
     assert f"until {world.lost} is fenced: a reason" in finding.text
     assert f"`hamgr fence --confirm {world.lost}`" in finding.text
     assert "`hamgr switchover mariadb-set n" in finding.text
     world.settle()
-    assert not list(world.leader.isolations.list_findings())
+    assert not list(world.leader.resources.isolations.list_findings())

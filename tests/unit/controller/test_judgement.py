@@ -57,11 +57,13 @@ def test_what_hamgr_apply_would_refuse_is_refused(text: str, why: str) -> None:
 
 def test_only_what_the_file_itself_stops_counts() -> None:
     world, node = World.serving()
-    assert stopped_by(read(WITHOUT_WEB), world.leader.observe()) == ["web"]
-    assert stopped_by(read(WITH_MORE), world.leader.observe()) == []
+    assert stopped_by(read(WITHOUT_WEB), world.leader.resources.observe()) == ["web"]
+    assert stopped_by(read(WITH_MORE), world.leader.resources.observe()) == []
     world.cluster_state.update(node, history.member_lost)
-    assert "database" in stopped_by(read(WITH_MORE), world.leader.observe().with_configuration(Cib()))
-    assert stopped_by(read(WITH_MORE), world.leader.observe()) == []  # the node is lost, whatever the file says
+    assert "database" in stopped_by(read(WITH_MORE), world.leader.resources.observe().with_configuration(Cib()))
+    assert (
+        stopped_by(read(WITH_MORE), world.leader.resources.observe()) == []
+    )  # the node is lost, whatever the file says
 
 
 def test_consent_is_for_one_text_alone() -> None:

@@ -6,14 +6,15 @@ import pytest
 from fixtures.desk import Desk
 from fixtures.leader_world import at_once
 from fixtures.protected_world import READY, ProtectedWorld
+from fixtures.supply import supply
 
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 from hamgr.cluster.membership import MembershipState
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.size import bounded
 from hamgr.kube.objects import NODE, name_of
-from hamgr.planner.facts import NodeFacts
 
 WATCHED = [f"w{number}" for number in range(60)]
 
@@ -35,7 +36,7 @@ def spy_on(owner, name):
 
 def test_the_scheduler_is_not_asked_about_the_loss_of_nodes_without_resources(world):
     questions = []
-    outlook = Outlook(world.parts, lambda question: questions.append(question) or at_once(question))
+    outlook = supply(Outlook, world.parts, lambda question: questions.append(question) or at_once(question))
     for _ in world.parts.cluster.nodes:
         outlook.advance()
     assert outlook.is_complete

@@ -142,13 +142,13 @@ def test_a_restart_that_is_due_outlasts_a_refresh(why: str) -> None:
         world.cluster_state.update(node, lambda state: history.outdated(state, "db"))
     else:
         world.apply(text(db).replace("--password", "--secret"))
-    world.leader.start_records.forget(node, "db")
+    world.leader.resources.start_records.forget(node, "db")
     world.transitions.reschedule("refresh")
     world.advance()
     assert [op.task for op in world.executor.in_flight if op.name == "db"] == ["monitor"]
     assert stop_of(world, "db").node == node
     world.settle()
-    world.leader.start_records.forget(node, "db")
+    world.leader.resources.start_records.forget(node, "db")
     world.transitions.reschedule("refresh")
     told = len(world.told)
     world.settle()
@@ -207,7 +207,7 @@ def test_cleaning_up_does_not_forget_what_no_probe_would_find() -> None:
     world = running(disk())
     (node,) = world.where("disk")
     world.leader.configure(cluster_file(text(disk(namespace="other"))))
-    world.leader.start_records.forget(node, "disk")
+    world.leader.resources.start_records.forget(node, "disk")
     world.transitions.reschedule("test")
     assert stop_of(world, "disk").params["namespace"] == "shop"
 

@@ -15,6 +15,7 @@ from random import Random
 import pytest
 from fixtures.leader_world import NODES, World
 from fixtures.long import long_after
+from fixtures.supply import supply
 
 from hamgr.api.requests import Debug
 from hamgr.cib import history
@@ -215,7 +216,7 @@ class Play:
         resource = self.chance.choice(taken or RESOURCES)
         order = Debug(self.chance.choice(("start", "start", "stop")), resource, self.chance.choice(("", *NODES)))
         try:
-            Debugging(world.parts, world.leader).perform(order, "somebody")
+            supply(Debugging, world.parts, world.leader).perform(order, "somebody")
         except Refusal as refusal:
             return f"{order.told()}: refused, {refusal}"
         return f"{order.told()}: begun"

@@ -2,6 +2,7 @@
 
 import pytest
 from fixtures.local_world import PROMOTABLE, LocalWorld
+from fixtures.supply import supply
 
 from hamgr.cluster.pins import Pin, list_pins
 from hamgr.clusterfile.load import load_yaml
@@ -11,7 +12,7 @@ from hamgr.local.protocol import PIN, Update
 
 def pin(world, node):
     text = Pin("db", "fence", "Master", "#uname", node).text
-    record_update(world.parts, Update(PIN, "db", "fence", text, node, "boot"))
+    supply(record_update, world.parts, Update(PIN, "db", "fence", text, node, "boot"))
 
 
 @pytest.fixture
@@ -34,7 +35,7 @@ def test_neither_a_score_nor_a_move_nor_a_new_leader_promotes_the_stale_copy(wor
     world.lead()
     world.settle()
     assert world.list_changes() == ["demote n1"]
-    record_update(world.parts, Update(PIN, "db", "fence", None, "n1", "boot"))
+    supply(record_update, world.parts, Update(PIN, "db", "fence", None, "n1", "boot"))
     world.settle()
     assert world.list_changes() == ["demote n1", "promote n2"]
 

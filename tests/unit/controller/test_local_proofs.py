@@ -5,13 +5,15 @@ from dataclasses import replace
 import pytest
 from fixtures.desk import Desk
 from fixtures.leader_world import FILE, POWER_FENCING, World, cluster_file
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cli.main import main
 from hamgr.cluster.fence_targets import PodTarget
 from hamgr.cluster.local_proofs import find_unprovable
-from hamgr.cluster.membership import Limits, MembershipState, NodeView, judge
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.fencing.local_targets import add_local_resources
+from hamgr.controller.nodes.verdict import Limits, NodeView, judge
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.observe import discover
@@ -67,7 +69,10 @@ def test_neither_a_detach_nor_killing_pods_proves_an_address_gone():
     for text in (world.text, FILE, with_group(BOUNDED)):  # what counts is how it was started
         world.text = text
         world.lead()
-        target = replace(add_local_resources(world.parts, world.leader.targets.node(node)), self_fence_s=4.0)
+        target = replace(
+            supply(add_local_resources, world.parts, world.leader.targets.node(node)),
+            self_fence_s=4.0,
+        )
         assert find_objection("volume", target) == "outlives-disks"
         assert find_objection("watchdog", replace(target, only_kills=True)) == "no-reset"
         assert find_objection("watchdog", target) is None
@@ -75,7 +80,7 @@ def test_neither_a_detach_nor_killing_pods_proves_an_address_gone():
 
 def test_a_detach_suffices_for_an_address_with_a_bounded_overlap():
     world = World.at_rest(with_group(BOUNDED))
-    target = add_local_resources(world.parts, world.leader.targets.node(*world.where("vip")))
+    target = supply(add_local_resources, world.parts, world.leader.targets.node(*world.where("vip")))
     assert find_objection("volume", target) is None
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 from fixtures.local_world import MIGRATABLE, PROMOTABLE, LocalWorld
+from fixtures.supply import supply
 
 from hamgr.controller.execution.local.updates import record_update
 from hamgr.local.protocol import Update
@@ -21,6 +22,6 @@ def test_a_reported_failure_is_recovered(text, instance, node, expected):
     world.set_attribute("n1", "master-db", "20")
     world.settle()
     world.begun.clear()
-    record_update(world.parts, Update("failure", instance, "", None, node, "boot"))
+    supply(record_update, world.parts, Update("failure", instance, "", None, node, "boot"))
     world.settle()
     assert world.list_changes() == expected

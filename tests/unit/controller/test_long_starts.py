@@ -70,7 +70,7 @@ def test_the_outage_of_a_ready_pod_lasts_until_its_server_answers(world, said, p
     assert [each.code for each in world.list_findings()] == ["workload-down"]
     assert "pod db-2 has been starting for over 3 min, and may be recovering" in world.read_status()
     assert "hamgr fence" not in world.read_status()
-    assert [each.serves for each in sample_readiness(world.catalog, world.parts.unserving)] == [False]
+    assert [each.serves for each in sample_readiness(world)] == [False]
     assert len(world.list_alerts()) == 1
 
     world.said, answered_at = None, world.time

@@ -4,6 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from fixtures.supply import supply
 from fixtures.waiting import wait_until
 
 from hamgr.clusterfile.fencing import Fencing
@@ -54,8 +55,8 @@ def watch(starts=None, **changes):
         kubelets=SimpleNamespace(look=lambda _: seen.contact),
         notice=SimpleNamespace(lived_s_ago=lambda _: seen.beat_s),
     )
-    parts = SimpleNamespace(observations=observations, settings=ControllerSettings("n2"))
-    return WatchedMachines(parts, cache, starts or MachineStarts())
+    parts = SimpleNamespace(observations=observations, cluster_state=None, settings=ControllerSettings("n2"))
+    return supply(WatchedMachines, parts, cache, starts or MachineStarts())
 
 
 @pytest.mark.parametrize(

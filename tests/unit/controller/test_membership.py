@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from hamgr.cluster.membership import TEXTS, Limits, MembershipState, NodeView, judge, judge_all
+from hamgr.cluster.membership import TEXTS, MembershipState
+from hamgr.controller.nodes.verdict import Limits, NodeView, judge, judge_all
 
 ALIVE = NodeView(ready=True, lease_age_s=3.0)
 SILENT = NodeView(ready=True, lease_age_s=30.0)

@@ -15,11 +15,12 @@ from hamgr.cli.cluster_file import read_valid
 from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.records import Records
 from hamgr.cluster.tree import Configured
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.kube.nodes import get_restrictions
 from hamgr.planner import codec
 from hamgr.planner.eligibility.filters import run_filters
 from hamgr.planner.eligibility.situation import Situation
-from hamgr.planner.facts import Facts, NodeFacts, trim_workload
+from hamgr.planner.facts import Facts, trim_workload
 from hamgr.planner.node_loss import find_successors
 from hamgr.planner.placement.node_bans import apply_node_rules, is_ours, relax_bans
 from hamgr.planner.preview import foresee
@@ -145,7 +146,9 @@ def test_so_it_is_foreseen_of_an_order() -> None:
     world = World.at_rest(FILE)
     (node,) = world.where("db")
     world.cluster_state.set_rules(tuple(replace(RULE, node=other) for other in NODES if other != node))
-    cib = plan(world.leader.observe().with_overrides(world.cluster_state.overrides.ban("database", node, "", None))).cib
+    cib = plan(
+        world.leader.resources.observe().with_overrides(world.cluster_state.overrides.ban("database", node, "", None))
+    ).cib
     assert [a.resource for a in schedule(cib, 1000).actions if (a.kind, a.task) == ("rsc", "start")] == ["disk", "db"]
 
 

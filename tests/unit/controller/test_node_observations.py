@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from hamgr.cluster.membership import Limits, MembershipState, judge
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.nodes.observations import NodeObservations
+from hamgr.controller.nodes.verdict import Limits, judge
 from hamgr.heartbeat.hearing import Hearing
 from hamgr.heartbeat.message import Heartbeat
 from hamgr.heartbeat.notice import Notice

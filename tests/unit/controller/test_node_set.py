@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 from fixtures.leader_world import NODES, World, cluster_file
 from fixtures.stepped_world import at_rest
+from fixtures.supply import supply
 
 from hamgr.cli.live import read_live
 from hamgr.controller.fencing.guard import FenceGuard
@@ -134,7 +135,7 @@ def test_commands_see_the_leaders_nodes(has_leader):
     world.add("n4")
     world.add("n5", pool="web")
     world.settle()
-    keys = {CONFIG: {"text": SELECTED}, "activity": pack_activity(world.leader.observe().activity, "id")}
+    keys = {CONFIG: {"text": SELECTED}, "activity": pack_activity(world.leader.resources.observe().activity, "id")}
     keys |= {"leader": {"id": "id", "node": "n1"}} if has_leader else {}
     store = SimpleNamespace(get={key: Entry(value, 1, 1) for key, value in keys.items()}.get, read=world.etcd.snapshot)
     live = read_live(store)
@@ -202,7 +203,7 @@ def test_a_scale_down_does_not_hold_up_fences():
     for name in (*spots, "n2"):
         world.lose(name)
     world.advance()
-    guard = FenceGuard(world.parts, SimpleNamespace(staleness_s=lambda: 0.0), None, lambda _: "")
+    guard = supply(FenceGuard, world.parts, SimpleNamespace(staleness_s=lambda: 0.0), None, lambda _: "")
     record = new_record(Target("n1"), reason("operator", user="x"), "x", (LevelConfig("volume"),))
     past = [replace(record, target=Target(name), outcome=Outcome.SUCCEEDED, started_at=world.time) for name in spots]
     assert guard.refusal("n2", past, 0).code == "most-nodes-bad"

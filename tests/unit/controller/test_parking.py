@@ -14,6 +14,7 @@ import pytest
 from fixtures.bound_claims import make_bound_claim, refer_to
 from fixtures.desk import Desk
 from fixtures.leader_world import World, at_once, cluster_file, published_by, reporter_of
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cli.render.foresight import what_happens
@@ -136,7 +137,7 @@ def _pod(node: str, parked: bool) -> dict[str, Any]:
 
 
 def parking_of(world: World, pods: Pods | None) -> Parking:
-    return Parking(world.parts, world.leader.fences, pods, at_once)  # type: ignore[arg-type]
+    return supply(Parking, world.parts, world.leader.fences, pods, at_once)  # type: ignore[arg-type]
 
 
 def orders(world: World, pods: Pods | None, parking: Parking | None = None) -> list[tuple[str, str]]:
@@ -248,7 +249,7 @@ def test_in_maintenance_the_status_tells_of_a_pod_that_is_gone(node: str, pod: s
     pods.crashing = {"n1"} if pod == "crashes" else set()
     world = at_rest("n3")
     order = Request("1", "maintenance", {"on": True, "node": node}, "root", 0.0)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(order)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(order)
     world.settle()
     leadership = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
     found = published_by(reporter_of(world, leadership, pods)).findings
@@ -321,8 +322,8 @@ def test_a_standby_that_is_of_no_use_is_replaced_once_a_minute(why: str, monkeyp
     pods.refused = why == "refused its disk"
     monkeypatch.setattr(pods, "list", lambda *_, **__: [active, standby])
     cache: Any = pods
-    parking = Parking(
-        world.parts, world.leader.fences, cache, at_once, lambda: {("default", "deployment/db"): workload}
+    parking = supply(
+        Parking, world.parts, world.leader.fences, cache, at_once, lambda: {("default", "deployment/db"): workload}
     )
     for _ in range(7):
         parking.advance()
@@ -854,7 +855,7 @@ class Questions:
 
 def test_parking_waits_for_the_schedulers_answer_and_the_loop_does_not() -> None:
     world, pods, questions = at_rest("n3"), Pods(n1=False, n2=True), Questions()
-    parking = Parking(world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
+    parking = supply(Parking, world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
     assert orders(world, pods, parking) == [], "no answer is no reason to send a standby away"
     pods.nodes.pop("n2")
     world.cluster_state.update("n3", lambda state: history.set_attributes(state, {"lag": "1"}))
@@ -868,7 +869,7 @@ def test_parking_waits_for_the_schedulers_answer_and_the_loop_does_not() -> None
 
 def test_an_answer_from_before_an_operators_order_parks_nothing() -> None:
     world, pods, questions = at_rest(text=THEN_N2), Pods(n1=False), Questions()
-    parking = Parking(world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
+    parking = supply(Parking, world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
     parking.advance()
     questions.answer_first()
     world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute("n2", "standby", "on"))
@@ -1158,7 +1159,9 @@ def test_a_move_to_a_node_that_is_just_back_waits_until_a_pod_may_be_parked_ther
 
 def test_a_forecast_tells_what_loses_its_standby_to_an_order() -> None:
     world = at_rest(text=both("n1", "order: {first: g, then: app}"))
-    emptied = world.leader.observe().with_overrides(world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
+    emptied = world.leader.resources.observe().with_overrides(
+        world.cluster_state.overrides.node_attribute("n1", "standby", "on")
+    )
     seen = foresee(emptied)
     lines = what_happens(seen, {"g": 2000, "app": 2000}, {}).splitlines()
     assert [line.split()[0] for line in lines if "start of its dependencies" in line] == ["app"]

@@ -10,6 +10,7 @@ from fixtures.command_view import read_as_command
 from fixtures.day_world import SetDay, file_with
 from fixtures.leader_world import FILE, NODES, World, cluster_file
 from fixtures.stepped_world import GROUP
+from fixtures.supply import supply
 
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib import history
@@ -51,7 +52,7 @@ def test_planning_changes_neither_snapshot_nor_records():
     marked = []
     for other in set(NODES) - {node}:
         world.standby_of = {"db": other}.get
-        snapshot = lose(world.leader.observe(), node)
+        snapshot = lose(world.leader.resources.observe(), node)
         before = codec.encode(snapshot)
         first = plan(snapshot)
         assert (plan(snapshot), codec.encode(snapshot), world.cluster_state.unwritten) == (first, before, {})
@@ -120,7 +121,7 @@ def test_why_names_only_the_running_actions_that_matter(monkeypatch):
     day.until(lambda: bool(day.ops("start", "app")))
     day.end(*day.ops("start", "disk"))
     day.advance()
-    assert len(day.leader.observe().activity.running) == 2
+    assert len(day.leader.resources.observe().activity.running) == 2
     (wait,) = json.loads(ask_why(day, monkeypatch, "svc", "-o", "json"))["waiting"]
     assert wait["reason"] == f"still running: the start of db on {day.where('disk')[0]}"
     assert "waits: it has begun and not yet ended" in ask_why(day, monkeypatch, "db")
@@ -250,7 +251,7 @@ def test_diff_asks_for_the_annotation_whenever_the_gitops_check_does(monkeypatch
     day = settled("pair")
     text = file_with("pair", f"location: {{resource: a, node: {day.where('db:1')[0]}, score: -INFINITY}}")
     (tmp_path / "new.yaml").write_text(text)
-    assert gitops.stopped_by(cluster_file(text), day.leader.observe()) == ["a"]
+    assert gitops.stopped_by(cluster_file(text), day.leader.resources.observe()) == ["a"]
     monkeypatch.setattr(config, "target", lambda _ctx: None)
     store = SimpleNamespace(close=lambda: None, config=SimpleNamespace(in_kubernetes=False))
     monkeypatch.setattr(config, "open_store", lambda _target: store)
@@ -333,7 +334,7 @@ def test_violation_blocks_only_its_own_resource(monkeypatch, base, code, blocked
     if code == "mandatory-order":
         day.order("target-role", resource="a", role="Unpromoted")
     day.rest()
-    snapshot = day.leader.observe()
+    snapshot = day.leader.resources.observe()
     snapshot = snapshot.with_overrides(replace(snapshot.records.overrides, resources={}))
     for _, node in day.masters():
         snapshot = lose(snapshot, node)
@@ -350,7 +351,7 @@ def test_redacted_snapshot_replays_to_the_same_decision(tmp_path, capsys):
     assert world.where("app") != [node]
     world.lose(node)
     world.advance()
-    snapshot = world.leader.recent_snapshots[world.transitions.run.number]
+    snapshot = world.leader.resources.recent_snapshots[world.transitions.run.number]
     assert codec.unpack(codec.pack(snapshot), Snapshot) == snapshot
     redacted = redact_snapshot(snapshot, Mask(["hunter2-xyz"]), is_secret_name)
     assert plan(redacted).transition.summary == world.transitions.last.summary
@@ -372,7 +373,7 @@ def test_malformed_snapshot_gets_one_sentence(tmp_path, capsys, text):
 
 def test_commands_use_only_the_activity_of_the_current_leader():
     world = World.at_rest(standby_of={"db": "n3"}.get)
-    ActivityPublisher(world.parts, world.leadership, world.leader.observe).publish(news=False)
+    supply(ActivityPublisher, world.parts, world.leadership, world.leader.resources.observe).publish(news=False)
     for leader, expected in ((world.parts.leader_id, {"db": "n3"}), ("another", {})):
         entries = {ACTIVITY: Entry(world.etcd.values[ACTIVITY], 1, 1), "leader": Entry({"id": leader}, 1, 1)}
         assert read_activity(entries, world.cluster_state.records).warm_pods == expected

@@ -8,7 +8,7 @@ from hamgr.api.incident import text_of
 from hamgr.controller.protection.node_bars import BAR_S
 from hamgr.kube.kubelets import Heard
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 
 
 @pytest.fixture

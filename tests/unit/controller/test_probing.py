@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from fixtures.leader_world import World
+from fixtures.supply import supply
 
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.planner.admission.probes import defer_until_probed
@@ -52,7 +53,7 @@ def test_a_cleanup_of_what_runs_plans_no_start() -> None:
     world.settle()
     (node,) = world.where("db")
     before = len(world.told)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(
         Request("1", "cleanup", {"resource": "", "node": ""}, "root@n2", 0.0)
     )
     world.advance()

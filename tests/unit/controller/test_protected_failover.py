@@ -10,7 +10,6 @@ from hamgr.api.incidents import incidents
 from hamgr.api.status import StatusDoc
 from hamgr.cli.render.incident import render_incident
 from hamgr.controller.protection.steps import KubeReport
-from hamgr.controller.requests.protected import find_protected_target
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import Outcome, Phase, Tried
@@ -329,7 +328,7 @@ def test_an_operator_fences_what_a_workload_has_left_on_a_deleted_node(world):
     world.kube.remove(POD, "db-1")
     world.add_pod("db", 2, "n2", {})
     world.pass_time()
-    target = find_protected_target(world.parts, DB)
+    target = world.find_fence_target(DB)
     assert (target.node, target.pods, target.protected[0].claims) == ("n3", (), ("data-db",))
 
 

@@ -67,7 +67,7 @@ def test_the_forecast_chooses_the_node(obstacles):
     world = World(FILE)
     assert run(world, (), 5) == ["n3"]
     assert [(rule.code, rule.node) for rule in world.cluster_state.rules] == [(CROWDED, "n1"), (CROWDED, "n2")]
-    snapshot = world.leader.observe()
+    snapshot = world.leader.resources.observe()
     assert (
         obstacle(snapshot.with_overrides(snapshot.records.overrides.prefer("db", "n2", "")), "db", "n2", "") == "full"
     )

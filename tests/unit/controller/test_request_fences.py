@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from fixtures.leader_world import FILE, World
+from fixtures.supply import supply
 
 from hamgr.cluster.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -19,7 +20,7 @@ STALE = reason("api-stale", seconds=7.0)
 
 
 def ask(world: World, **body: object) -> object:
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     return handlers.carry_out(Request("1", "fence", {"target": "n1", "level": "", **body}, "root@n2", 0.0))
 
 
@@ -63,8 +64,8 @@ def asked(world: World, kind: str = "fence", **body: object) -> object:
     pod = {"metadata": {"namespace": "default", "name": "db-n1", "labels": LABELS}}
     cache = SimpleNamespace(list=lambda *_: [pod | {"spec": {"nodeName": "n1"}}])
     world.cluster_state.set_homes(frozenset({("default", "db")}))
-    world.leader.disks = SimpleNamespace(foreign_uses=None, doomed=doomed)  # type: ignore[assignment]
-    handlers = RequestHandlers(world.parts, world.leader, None, cache)  # type: ignore[arg-type]
+    world.leader.resources.disks = SimpleNamespace(foreign_uses=None, doomed=doomed)  # type: ignore[assignment]
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, cache)  # type: ignore[arg-type]
     return handlers.carry_out(Request("1", kind, body, "root@n2", 0.0))
 
 
@@ -93,7 +94,7 @@ def test_the_fence_of_another_node_destroys_nothing() -> None:
 
 
 def confirm(world: World, **body: object) -> object:
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     return handlers.carry_out(Request("1", "confirm", {"node": "n1", "reason": "", **body}, "root@n2", 0.0))
 
 
@@ -138,7 +139,7 @@ def test_what_runs_for_a_node_that_is_called_off_all_the_same_is_given_up() -> N
     world = World()
     world.until(lambda: bool(world.ops("start")))
     (node,) = {op.node for op in world.ops("start", "disk")}
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     handlers.carry_out(Request("1", "confirm", {"node": node, "reason": "", "anyway": True}, "root@n2", 0.0))
     assert not [op for op in world.executor.in_flight if op.node == node]
     world.advance()
@@ -251,7 +252,7 @@ def test_a_node_that_was_let_in_by_order_stays_so_when_the_leader_changes_before
     world.rejoin.unclean.add(node)
     world.lose(node)
     world.settle()
-    handlers = RequestHandlers(world.parts, world.leader, SimpleNamespace(), None)  # type: ignore[arg-type]
+    handlers = supply(RequestHandlers, world.parts, world.leader, SimpleNamespace(), None)  # type: ignore[arg-type]
     handlers.carry_out(Request("1", "unfence", {"node": node}, "root@n2", 0.0))
     world.advance()
     world.rejoin.unclean.add(node)  # the next leader has not looked yet, and would not find it clean

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from fixtures.leader_world import World
+from fixtures.supply import supply
 
 from hamgr.controller.requests.handlers import Inquiry, RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
@@ -13,7 +14,7 @@ from hamgr.store.requests import Request
 
 
 def ask(world: World, resource: str, role: str | None) -> None:
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     handlers.carry_out(Request("1", "target-role", {"resource": resource, "role": role}, "root@n2", 0.0))
 
 
@@ -48,7 +49,8 @@ def test_a_file_to_look_at_is_read_beside_the_control_loop(is_first: bool) -> No
     world = World()
     if is_first:
         world.parts.cluster.configuration = None
-    handlers = RequestHandlers(
+    handlers = supply(
+        RequestHandlers,
         world.parts,
         world.leader,
         SimpleNamespace(),

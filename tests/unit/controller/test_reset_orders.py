@@ -8,7 +8,6 @@ from fixtures.reset_world import ADDRESSES, ENDED, ResetWorld
 from hamgr.api.incident import text_of
 from hamgr.api.incidents import incidents
 from hamgr.api.resets import CONNECTIONS_RESET, ORDERS, REPORTS, Report, Tally, encode, read_orders, read_reports
-from hamgr.controller.upkeep import resets
 from hamgr.doctor.resets import check_resetters
 from hamgr.fencer.records import Outcome, Phase, Proof
 from hamgr.kube.objects import NODE, POD
@@ -90,7 +89,7 @@ def test_a_primary_that_its_agent_deleted_under_a_held_fence_is_ordered(monkeypa
     world.kube.change(POD, "db-1", metadata={"labels": labels})
     world.kube.remove(POD, "db-1")
     assert world.list_orders() == []
-    monkeypatch.setattr(resets, "find_isolated", lambda _records: {("db:0", "n2")})
+    monkeypatch.setattr(world.chore, "_list_isolated", lambda: {("db:0", "n2")})
     assert [each.pod for each in world.list_orders()] == ["default/db-1"]
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from fixtures.leader_world import NODES, World
+from fixtures.supply import supply
 
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
@@ -13,7 +14,7 @@ from hamgr.store.requests import Request
 
 
 def order(world: World, kind: str, **body: Any) -> Any:
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     return handlers.carry_out(Request("1", kind, body, "root@n2", 0.0))
 
 

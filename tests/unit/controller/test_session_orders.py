@@ -5,9 +5,9 @@ import json
 import pytest
 from fixtures.protected_world import READY
 from fixtures.reset_world import ENDED, ResetWorld
+from fixtures.supply import supply
 
 from hamgr.api.resets import ORDERS, REPORTS, Order, Report, Tally, encode, read_orders, read_session_orders
-from hamgr.controller.protection.holders import list_dead_nodes
 from hamgr.controller.upkeep.session_orders import SessionOrders
 from hamgr.kube.census import Census
 from hamgr.kube.objects import POD, SERVICE
@@ -25,7 +25,7 @@ class World(ResetWorld):
         self.start_sessions()
 
     def start_sessions(self):
-        self.sessions = SessionOrders(self.api, self.kube, self.parts, 10.0)
+        self.sessions = supply(SessionOrders, self.parts, self.api, self.kube, 10.0)
 
     def add_client(self, name, node, address, labels=None, **spec):
         metadata = {"name": name, "uid": name, "labels": labels or {}}
@@ -36,7 +36,7 @@ class World(ResetWorld):
         """Return the orders afterwards."""
         for _ in range(2 * seconds):
             self.pass_time(0.5)
-            self.sessions.advance(list_dead_nodes(self.parts, self.leader) if dead is None else dead)
+            self.sessions.advance(self.leader.node_monitor.list_dead_nodes() if dead is None else dead)
             self.sessions.run_once()
         return list(read_session_orders({"data": self.api.maps[ORDERS]}).values())
 

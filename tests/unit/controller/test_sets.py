@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from fixtures.leader_world import ModelExecutor, World, published_by, reporter_of
+from fixtures.supply import supply
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.promotion import Promoted
@@ -30,7 +31,6 @@ from hamgr.cluster.overrides import Order, Overrides, Signature
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.execution.seeding import seed_anew
-from hamgr.controller.requests import sets
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.orders import doing
 from hamgr.controller.requests.refusal import Refusal
@@ -223,7 +223,7 @@ def test_a_master_that_went_on_alone_is_started_elsewhere_without_waiting_for_a_
 def test_a_switchover_that_was_refused_long_ago_delays_no_failover() -> None:
     world = SetWorld(text=TEXT.replace("clone-max: 3", "clone-max: 2"))
     world.settle()
-    sets.switchover(world.parts, api.Switchover("set", timeout_s=5.0), "root@vm")
+    world.set_requests.switchover(api.Switchover("set", timeout_s=5.0), "root@vm")
     world.until(lambda: bool(world.ops("demote", "db:0")))
     refuse(world, world.ops("demote", "db:0")[0], "a statement keeps it from becoming read-only")
     world.advance(6.0)
@@ -332,7 +332,7 @@ CHANGES = {
     "a changed disk below it": lambda world: world.apply(
         world.text.replace('claim: "data-{instance}"', 'claim: "data-{instance}", pv: "pv-{instance}"')
     ),
-    "an order": lambda world: sets.restart(world.parts, "set", "root@vm"),
+    "an order": lambda world: world.set_requests.restart("set", "root@vm"),
 }
 
 
@@ -461,7 +461,7 @@ def test_instances_that_share_a_node_are_restarted_one_by_one_as_well() -> None:
     world.settle()
     promoted = promoted_in(world)
     (other,) = {"db:0", "db:1"} - {promoted}
-    sets.restart(world.parts, "set", "root@vm")
+    world.set_requests.restart("set", "root@vm")
     replica, master = [f"stop {other}", f"start {other}"], [f"stop {promoted}", f"start {promoted}"]
     assert carry_on(world) == [*replica, f"demote {promoted}", f"promote {other}", *master]
 
@@ -489,7 +489,7 @@ def test_the_former_master_goes_on_when_nobody_else_takes_over() -> None:
     world = SetWorld(text=TEXT.replace("clone-max: 3", "clone-max: 2"))
     world.settle()
     promoted = promoted_in(world)
-    sets.restart(world.parts, "set", "root@vm")
+    world.set_requests.restart("set", "root@vm")
     world.until(lambda: any(op.resource == "db" for op in world.ops("promote")), rounds=200)
     refuse(world, next(op for op in world.ops("promote") if op.resource == "db"), "it receives nothing")
     world.until(lambda: any(op.resource == "db" for op in world.ops("promote")), rounds=200)
@@ -502,7 +502,7 @@ def test_nobody_is_promoted_before_a_master_beyond_clone_max_is_demoted(by: str)
     world = SetWorld(text=TEXT)
     world.settle()
     (node,) = world.where("db:2")
-    sets.switchover(world.parts, api.Switchover("set", node), "root@vm")
+    world.set_requests.switchover(api.Switchover("set", node), "root@vm")
     world.settle()
     assert promoted_in(world) == "db:2"
     world.apply(world.text.replace("clone-max: 3", "clone-max: 2"))
@@ -526,7 +526,7 @@ def pair_in_zones() -> tuple[SetWorld, str, Peer]:
     replica = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [replica.node]}]}
     pv = {"metadata": {"name": "pv"}, "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
-    world.leader.disks.describe_claims = lambda: {f"default/data-{replica.number}": ClaimFacts.of(None, pv)}
+    world.leader.resources.disks.describe_claims = lambda: {f"default/data-{replica.number}": ClaimFacts.of(None, pv)}
     world.observations.node_object = lambda name: {"metadata": {"name": name}}
     world.settle()
     assert {rule.node for rule in world.cluster_state.rules} == {"n1", "n2", "n3"} - {replica.node}
@@ -536,7 +536,7 @@ def pair_in_zones() -> tuple[SetWorld, str, Peer]:
 def test_a_master_is_not_restarted_while_the_host_of_its_only_replica_is_down() -> None:
     world, promoted, replica = pair_in_zones()
     world.lose(replica.node)
-    sets.restart(world.parts, "set", "root@vm")
+    world.set_requests.restart("set", "root@vm")
     assert carry_on(world) == []
     world.join(replica.node)
     done = carry_on(world, rounds=200)
@@ -550,7 +550,7 @@ def test_no_restart_waits_for_an_instance_that_is_not_to_run() -> None:
     world.cluster_state.set_overrides(Overrides().node_attribute(replica.node, "standby", "on"))
     world.transitions.reschedule("a standby")
     assert carry_on(world) == [f"stop {replica.instance}"]
-    sets.restart(world.parts, "set", "root@vm")
+    world.set_requests.restart("set", "root@vm")
     assert f"start {promoted}" in carry_on(world)
 
 
@@ -558,7 +558,7 @@ def test_a_replica_that_is_to_be_seeded_anew_is_restarted_and_no_other() -> None
     world = SetWorld(text=TEXT)
     world.settle()
     chosen = next(peer.instance for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
-    sets.reseed(world.parts, api.Reseed(chosen), "root@vm")
+    world.set_requests.reseed(api.Reseed(chosen), "root@vm")
     done: list[str] = []
     for _ in range(100):
         world.advance()
@@ -575,10 +575,10 @@ def test_an_order_that_comes_while_a_replica_is_being_started_is_carried_out() -
     world = SetWorld(text=TEXT)
     world.settle()
     chosen = next(peer.instance for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
-    sets.reseed(world.parts, api.Reseed(chosen), "root@vm")
+    world.set_requests.reseed(api.Reseed(chosen), "root@vm")
     world.until(lambda: bool(world.ops("start", chosen)))
     world.advance()
-    sets.reseed(world.parts, api.Reseed(chosen), "anna")
+    world.set_requests.reseed(api.Reseed(chosen), "anna")
     assert carry_on(world) == [f"start {chosen}", f"stop {chosen}", f"start {chosen}"]
 
 
@@ -612,12 +612,12 @@ def test_an_order_to_copy_the_others_data_ends_when_the_instance_has_the_newest(
     world.parts.cluster_state.set_overrides(Overrides().ordered(Order(chosen.instance, "reseed", "anna 1000")))
     world.advance()
     assert "order_reseed" in orders(world, chosen.instance)
-    sets.switchover(world.parts, api.Switchover("set", chosen.node), "root@vm")
+    world.set_requests.switchover(api.Switchover("set", chosen.node), "root@vm")
     world.settle()
     assert promoted_in(world) == chosen.instance
     assert "order_reseed" not in orders(world, chosen.instance)
 
-    seed_anew(world.parts, other.instance, other.node, "hamgr", "cannot continue")
+    supply(seed_anew, world.parts, other.instance, other.node, "hamgr", "cannot continue")
     monitor = next(op for op in world.executor.recurring() if (op.name, op.node) == (other.instance, other.node))
     said = {f"master-{other.instance}": "9"}  # it may follow, but has not been started since
     world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=said))
@@ -636,7 +636,7 @@ def test_a_replica_that_is_promoted_before_it_was_seeded_anew_is_not_restarted_f
     world.settle()
     master = next(peer for peer in world.parts.peers.of("db") if peer.role == PROMOTED)
     for each in [peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED]:
-        sets.reseed(world.parts, api.Reseed(each.instance), "root@vm")
+        world.set_requests.reseed(api.Reseed(each.instance), "root@vm")
     world.lose(master.node)
     done: list[str] = []
     for _ in range(100):
@@ -672,7 +672,7 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
         world.settle()
 
     tell("-INFINITY")
-    sets.reseed(world.parts, api.Reseed(chosen.instance), "root@vm")
+    world.set_requests.reseed(api.Reseed(chosen.instance), "root@vm")
     world.settle()
     assert "must replicate again before the next instance is restarted" in doing(world.parts.transitions, [])
     tell("10")
@@ -797,7 +797,7 @@ def test_who_waits_for_an_order_does_while_the_promotion_that_it_has_asked_for_i
     """`enable --wait` said that all was done, and nothing took writes."""
     world = SetWorld(text=TEXT)
     world.settle()
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
 
     def refused_after(kind: str, **body: object) -> Any:
         handlers.carry_out(Request("1", kind, body, "me", 0.0))
@@ -818,7 +818,7 @@ def test_who_waits_for_a_reseed_does_until_the_replica_follows_and_who_waits_for
     world = SetWorld(text=TEXT)
     world.settle()
     chosen = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
 
     def ask(kind: str, **body: object) -> tuple[object, ...]:
         handlers.carry_out(Request("1", kind, body, "me", 0.0))
@@ -888,7 +888,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
     world, agent = SetWorld.at_rest(TEXT), mariadb_replicated.ReplicatedMariaDbAgent()
     monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", promote)
     monkeypatch.setattr(agent, "_group", lambda _: None)
-    sets.switchover(world.parts, api.Switchover("set", accept_loss=True), "anna@vm")
+    world.set_requests.switchover(api.Switchover("set", accept_loss=True), "anna@vm")
     world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))
     (op,) = (each for each in world.ops("promote") if each.resource == "db")
     done = agent.promote(ActionContext("db", op.node, instance=op.name, meta=orders(world, op.name)))
@@ -903,8 +903,8 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
 
 def test_a_switchover_has_not_the_loss_that_an_earlier_one_has_accepted() -> None:
     world = SetWorld.at_rest(TEXT)
-    sets.switchover(world.parts, api.Switchover("set", accept_loss=True), "anna@vm")
-    sets.switchover(world.parts, api.Switchover("set"), "ben@vm")
+    world.set_requests.switchover(api.Switchover("set", accept_loss=True), "anna@vm")
+    world.set_requests.switchover(api.Switchover("set"), "ben@vm")
     assert [order.name for order in world.parts.cluster_state.overrides.orders] == ["switchover"]
 
 
@@ -912,7 +912,7 @@ def test_a_switchover_has_not_the_loss_that_an_earlier_one_has_accepted() -> Non
 def test_a_restart_of_all_instances_survives_its_leader(task: str) -> None:
     world = SetWorld(text=TEXT)
     world.settle()
-    sets.restart(world.parts, "set", "root@vm")
+    world.set_requests.restart("set", "root@vm")
     world.until(lambda: any(op.resource == "db" for op in world.ops(task)))
     world.lead()  # nobody knows how that operation has ended
     stopped = set()
@@ -1138,7 +1138,7 @@ def test_an_order_for_once_holds_until_the_role_is_where_it_says() -> None:
 
     def holds(ordered: Overrides) -> bool:
         signed = ordered.signed(Overrides(), Signature("anna", once=True))
-        return fulfilled(signed, world.cluster.cib, 1000, tuple, world.leader.observe) is signed
+        return fulfilled(signed, world.cluster.cib, 1000, tuple, world.leader.resources.observe) is signed
 
     for peer in world.parts.peers.of("db"):
         assert holds(Overrides().prefer("set", peer.node, PROMOTED, None)) is (peer.role != PROMOTED)
@@ -1147,7 +1147,7 @@ def test_an_order_for_once_holds_until_the_role_is_where_it_says() -> None:
 
 
 def ordered(world: World, kind: str, **body: object) -> None:
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(Request("1", kind, body, "anna", 0.0))
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(Request("1", kind, body, "anna", 0.0))
 
 
 def test_a_ban_for_once_holds_until_the_instance_runs_elsewhere() -> None:
@@ -1193,7 +1193,7 @@ constraints:
 
 def _until_the_promotion_of_a_switchover() -> tuple[World, Op]:
     world = SetWorld.at_rest(WITH_CLIENTS)
-    sets.switchover(world.parts, api.Switchover("set"), "anna@vm")
+    world.set_requests.switchover(api.Switchover("set"), "anna@vm")
     world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))
     (promote,) = (each for each in world.ops("promote") if each.resource == "db")
     return world, promote
@@ -1231,13 +1231,13 @@ def test_an_order_is_judged_by_a_promotion_that_has_just_ended(slow: bool) -> No
     world = SetWorld(text=TEXT)
     world.settle()
     replica = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
-    sets.switchover(world.parts, api.Switchover("set", replica.node), "me")
+    world.set_requests.switchover(api.Switchover("set", replica.node), "me")
     world.until(lambda: bool(world.ops("promote")))
     world.slow = slow
     world.transitions.reschedule("something else")
     world.advance()
     world.end(world.ops("promote")[0])
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     request = Request("1", "reseed", {"instance": replica.instance}, "me", 0.0)
     handlers.prepare(request)
     with pytest.raises(Refusal, match="is the promoted instance"):
@@ -1255,7 +1255,7 @@ constraints:
     world.settle()
     master, told = promoted_in(world), len(world.told)
     refresh = Request("1", "cleanup", {"everything": True}, "root@n1", 0.0)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(refresh)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(refresh)
     for _ in range(10):
         world.advance()
         for op in [op for op in world.executor.in_flight if op.name != master]:

@@ -94,7 +94,7 @@ def test_a_driver_that_was_never_measured_is_judged_by_its_existing_attachments(
     world = CutWorld(storage_ms=0)
     world.attach_before_install(took_s)
     assert world.cut(60) == pytest.approx(silence_s)
-    assert (world.cluster_state.storage_samples, list(world.leader.disks.timing.list_notices())) == ({}, [])
+    assert (world.cluster_state.storage_samples, list(world.leader.timing.list_notices())) == ({}, [])
 
 
 @pytest.mark.parametrize("key", [CLOUD_SHUTDOWN, OUT_OF_SERVICE])

@@ -10,9 +10,8 @@ from hamgr.alerts.message import message_of
 from hamgr.api.events import Event
 from hamgr.api.failovers import Failovers
 from hamgr.api.incident import text_of
-from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.protection.sightings import Reached, Unanswered, name_run
-from hamgr.controller.requests.protected import find_protected_target, sample_readiness
+from hamgr.controller.requests.protected import sample_readiness
 from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
 from hamgr.kube.nodes import CSI_NODE_IDS, SICK
@@ -114,7 +113,7 @@ def test_a_restarted_pod_that_does_not_answer_hamgr_may_be_down_and_its_outage_h
 def test_a_drill_does_not_count_a_ready_pod_on_a_dead_node(world):
     world.crash("n3")
     world.pass_time(1)
-    assert [each.node for each in sample_readiness(world.catalog, world.parts.unserving)] == [""]
+    assert [each.node for each in sample_readiness(world)] == [""]
 
 
 def test_a_rollout_is_a_planned_outage_and_no_failover(world):
@@ -478,11 +477,14 @@ def test_a_container_that_outlives_its_grace_period_is_moved(world, kill, levels
 def test_an_operators_fence_does_not_wait_for_a_container_that_cannot_be_killed():
     world = SickWorld()
     world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
-    assert find_protected_target(world.parts, "db-1").alive
+    assert world.find_fence_target("db-1").alive
     world.add_event("Killing", KILLING)
     world.pass_time(45)
     assert "run `hamgr fence default/db-1`" in world.read_status()
-    assert (world.list_moves(), find_protected_target(world.parts, "default/db-1").alive) == ([], False)
+    assert (
+        world.list_moves(),
+        world.find_fence_target("default/db-1").alive,
+    ) == ([], False)
 
 
 def test_a_crash_loop_is_moved_only_after_a_connection_to_the_server_has_failed(world):
@@ -684,7 +686,7 @@ def test_a_short_fence_history_keeps_the_moves_that_the_limit_counts(world):
 @pytest.mark.parametrize("sicken", [bar, lambda world, node: world.set_condition(node, "KernelDeadlock", age_s=9000)])
 def test_a_sick_node_is_a_last_choice_and_no_reason_to_wait(world, sicken):
     def describe():
-        return [(each.candidates, each.avoid, each.wait) for each in describe_protected(world.parts, "n3")]
+        return [(each.candidates, each.avoid, each.wait) for each in world.permission.describe_protected("n3")]
 
     sicken(world, "n1")
     assert describe() == [(("n2",), ("n1",), "")]
@@ -740,7 +742,7 @@ def test_a_runtime_that_cannot_start_the_container_is_a_fault_of_the_node(world,
 def test_a_failover_avoids_a_node_whose_csi_plugin_is_not_registered(world):
     for node in ("n2", "n3"):
         world.kube.change(NODE, node, metadata={"annotations": {CSI_NODE_IDS: f'{{"{DRIVER}": "{node}"}}'}})
-    assert [each.avoid for each in describe_protected(world.parts, "n3")] == [("n1",)]
+    assert [each.avoid for each in world.permission.describe_protected("n3")] == [("n1",)]
 
 
 def test_a_workload_is_not_moved_while_a_second_pod_could_take_its_disk(world):

@@ -7,6 +7,7 @@ import threading
 import pytest
 from fixtures.leader_world import NODES, World
 from fixtures.stepped_world import GROUP
+from fixtures.supply import supply
 
 from hamgr.controller.apart import Apart
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -166,7 +167,7 @@ def test_a_result_from_before_a_node_was_lost_is_not_recorded_after_that() -> No
 def test_who_orders_a_fence_anew_is_not_told_of_the_one_that_has_just_failed() -> None:
     world, node = World.serving()
     world.slow = True
-    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
     request = Request("1", "fence", {"target": node, "anyway": True}, "me", 0.0)
     first = handlers.carry_out(request)
     world.advance()
@@ -197,8 +198,8 @@ def test_a_standby_that_kubernetes_has_started_is_no_stray_for_a_late_answer() -
     }
     for _ in range(14):
         world.advance()
-        world.leader.audit([pod])
-    assert world.leader.auditor.findings == ()
+        world.leader.resources.audit([pod])
+    assert world.leader.resources.auditor.findings == ()
 
 
 def test_pods_that_fail_together_cost_one_question_about_their_standbys(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,6 +7,7 @@ import pytest
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 from fixtures.leader_world import FILE, SPECS, at_once
+from fixtures.supply import supply
 
 from hamgr.api import requests as api
 from hamgr.api.wire import to_value
@@ -81,7 +82,12 @@ def test_request_is_answered_once_its_check_has_ended():
     result = Future()
     day, queue = serve(check=lambda _op: result), Mock()
     queue.take.return_value = iter([Request("1", "check-drain", {"node": "n1"}, "me", 0.0)])
-    answers = RequestAnswers(queue, RequestHandlers(day.parts, day.leader, None, None), None, lambda: True)
+    answers = RequestAnswers(
+        queue,
+        supply(RequestHandlers, day.parts, day.leader, None, None),
+        None,
+        lambda: True,
+    )
     answers.note()
     answers.advance()
     queue.answer.assert_not_called()

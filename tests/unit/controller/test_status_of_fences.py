@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from fixtures.leader_world import World, published_by, reporter_of
+from fixtures.supply import supply
 
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.cluster.membership import MembershipState
@@ -162,7 +163,7 @@ def test_a_cleanup_has_a_failed_fence_forgotten_once_its_node_is_back() -> None:
     world.fenced(next(iter(world.fencer.running.values())), succeeded=False)
     world.advance()
     cleanup = Request("1", "cleanup", {}, "root@n1", 0.0)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(cleanup)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(cleanup)
     assert [fence.outcome for fence in document(world).fencing] == ["failed"]
     world.join(host)
     world.settle()

@@ -24,7 +24,7 @@ def pod(node: str, **metadata: Any) -> dict[str, Any]:
 
 
 def seen(world: World, pod: dict[str, Any]) -> None:
-    world.leader.audit([pod])
+    world.leader.resources.audit([pod])
 
 
 def at_rest() -> tuple[World, str, str]:

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 from fixtures.leader_world import World, cluster_file
+from fixtures.supply import supply
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switchover
@@ -63,7 +64,7 @@ def says(world: World, peer: Peer, score: int, state: str | None = None) -> None
 
 def order(world: World, kind: str, **body: Any) -> None:
     request = Request("1", kind, {"resource": "set", **body}, "anna", 0.0)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(request)
 
 
 def during(world: World, seconds: float, *, refusing: bool = False) -> list[str]:
@@ -265,7 +266,7 @@ def untended(world: World, peer: Peer) -> None:
 def empty(world: World, kind: str, node: str, **more: Any) -> None:
     body = {"resource": "set", "node": node} if kind == "ban" else {"node": node, "on": True}
     request = Request("1", kind, {**body, **more}, "anna", 0.0)
-    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+    supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(request)
 
 
 @pytest.mark.parametrize("kind", ["standby", "ban"])

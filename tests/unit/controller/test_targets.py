@@ -14,7 +14,7 @@ from hamgr.cib.model import Agent, Bundle, Primitive
 from hamgr.cluster.fence_targets import PodTarget, claims, find_pod, patterns
 from hamgr.cluster.homes import homes_of
 from hamgr.cluster.tree import Configured, primitives
-from hamgr.controller.fencing.describe import node_target
+from hamgr.controller.fencing.node_target import node_target
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.fencer.records import Target
 from hamgr.store.values import Change, Entry, Snapshot
@@ -228,14 +228,14 @@ def test_the_namespaces_of_earlier_configurations_are_known_to_the_next_leader()
 def test_an_earlier_namespace_is_forgotten_once_no_pod_is_left_there() -> None:
     world = World.at_rest(SPACED % "old")
     world.apply(SPACED % "new")
-    world.leader.audit([parked_in("old")])
+    world.leader.resources.audit([parked_in("old")])
     assert "old" in world.cluster.namespaces
     world.settle()
-    world.leader.audit([parked_in("old")])
+    world.leader.resources.audit([parked_in("old")])
     assert "old" in world.cluster.namespaces
     world.settle()
-    world.leader.audit([])
-    world.leader.audit([])
+    world.leader.resources.audit([])
+    world.leader.resources.audit([])
     world.settle()
     assert ["new", "app"] in world.etcd.values["state/homes"]
     assert ["old", "app"] not in world.etcd.values["state/homes"]

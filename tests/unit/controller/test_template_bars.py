@@ -4,6 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 from fixtures.leader_world import World
+from fixtures.supply import supply
 from hamgr_agents.template_history import TemplateHistory
 
 from hamgr.api import requests as api
@@ -59,7 +60,7 @@ class Rollout:
         self.world.observations.node_object = lambda name: {"metadata": {"name": name}}
         cache.list.return_value = []
         workloads.known = lambda: {("default", "statefulset/db"): self.workload}
-        self.care = DiskCare(self.world.parts, self.world.leader.disks, cache, workloads)
+        self.care = supply(DiskCare, self.world.parts, self.world.leader.resources.disks, cache, workloads)
         for name, node in self.world.truth:
             if name.startswith("db"):
                 self.record(name)
@@ -76,7 +77,7 @@ class Rollout:
         self.care.note_template_history(name, value)
 
     def request(self, request):
-        handlers = RequestHandlers(self.world.parts, self.world.leader, None, None)
+        handlers = supply(RequestHandlers, self.world.parts, self.world.leader, None, None)
         sent = Request("1", request.kind, to_value(request), "operator", 0.0)
         try:
             handlers.carry_out(sent)
@@ -127,14 +128,14 @@ def test_restart_is_not_refused_for_a_template_that_was_just_corrected():
         rollout.workload = rollout.workload | {"spec": {"template": template_for("n3")}}
 
     rollout = Rollout("n1", "typo")
-    rollout.world.leader.disks.refresh_templates = read_again
+    rollout.world.leader.resources.disks.refresh_templates = read_again
     rollout.request(api.Restart("db"))
     assert rollout.run() == ["n3"]
 
 
 def test_forced_restart_goes_back_to_the_template_that_served():
     rollout = Rollout("n1", "typo")
-    assert set(rollout.world.leader.disks.misfits) == {"db"}
+    assert set(rollout.world.leader.resources.disks.misfits) == {"db"}
     rollout.request(api.Restart("db", anyway=True))
     assert rollout.run() == ["n1"]
 

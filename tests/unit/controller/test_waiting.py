@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from fixtures.leader_world import NODES, World
+from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -67,7 +68,7 @@ def test_what_a_watch_has_seen_is_asked_about_at_once() -> None:
     world = waiting()
     for _ in range(2):
         for _ in range(3):
-            world.leader.waiting.wake()
+            world.leader.resources.waiting.wake()
             world.advance(0.25)
         assert len(world.ops("may-start")) == 1
         answer(world, Ocf.ERR_GENERIC)
@@ -87,7 +88,7 @@ def test_what_nobody_can_look_at_is_tried_less_and_less_often() -> None:
     for _ in range(6):
         began = world.time
         while not world.ops("may-start"):
-            world.leader.waiting.wake()
+            world.leader.resources.waiting.wake()
             world.advance(1.0)
         pauses.append(world.time - began)
         answer(world, Ocf.OK)
@@ -147,7 +148,9 @@ def test_an_answer_that_never_comes_is_not_waited_for() -> None:
 
 
 def order(world: World, kind: str, **body: object) -> dict[str, object]:
-    answer = RequestHandlers(world.parts, world.leader, None, None).carry_out(Request("1", kind, body, "root", 0.0))
+    answer = supply(RequestHandlers, world.parts, world.leader, None, None).carry_out(
+        Request("1", kind, body, "root", 0.0)
+    )
     assert isinstance(answer, dict)
     return answer
 

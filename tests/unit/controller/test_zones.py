@@ -10,10 +10,11 @@ from hamgr.cib.model import NodeState
 from hamgr.cluster.records import Records
 from hamgr.cluster.tree import Configured
 from hamgr.controller.disks.unbound_claims import forecast_first_pods
+from hamgr.controller.nodes.node_index import NodeFacts
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.occupants import Occupant
-from hamgr.planner.facts import ClaimFacts, Facts, NodeFacts
+from hamgr.planner.facts import ClaimFacts, Facts
 from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.planner.stages import plan_placement
 

@@ -20,7 +20,7 @@ from hamgr.cli.main import main
 from hamgr.doctor.preview import DAEMON_SPEC, OLDEST_KUBERNETES
 from hamgr.kube.install import advise_namespaces
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, EVENT, LEASE, NAMESPACE, NODE, POD, PV, PVC, SECRET, STATEFUL_SET
-from hamgr.protection.workloads import PROTECTED
+from hamgr.kube.workloads import PROTECTED
 from hamgr.store.requests import RequestRefused
 
 CHART = Path(__file__).parents[3] / "config/chart"

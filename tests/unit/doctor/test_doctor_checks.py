@@ -7,11 +7,11 @@ from fixtures.protected_world import FilledCache
 from hamgr.adoption.resources import add_group, choose_agent
 from hamgr.adoption.workload import Workload
 from hamgr.cli.cluster_file import read_valid
-from hamgr.controller.fencing.protected_targets import make_judge
 from hamgr.doctor.checks import CHECKS
 from hamgr.doctor.facts import Facts, Survey
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PV, PVC, SERVICE
 from hamgr.kube.rights import Right
+from hamgr.protection.fenceability import make_judge
 
 READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 IN_ZONE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "zone", "operator": "In", "values": ["n1"]}]}]}

@@ -12,7 +12,6 @@ from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.verdict import Verdicts
 from hamgr.cli import drill, protect
 from hamgr.cli.exits import CommandError
-from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.kube.nodes import CLOUD_SHUTDOWN
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, NODE, POD
@@ -67,7 +66,7 @@ def test_without_consent_no_fence_takes_it_even_by_order(cut_off):
     ((_, state),) = cut_off.failovers.take_view().running[DB]
     assert (state.phase, "--accept-loss" in state.reason) == ("waiting", True)
     with pytest.raises(Refusal, match="--accept-loss"):
-        find_protected_target(cut_off.parts, DB)
+        cut_off.find_fence_target(DB)
 
 
 def give_consent(world):

@@ -2,44 +2,60 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from hamgr.cib import history
 from hamgr.cib.local_agents import is_local
 from hamgr.cluster.membership import UP
 from hamgr.cluster.overrides import UTILIZATION_PREFIX, Overrides, Signature
 from hamgr.cluster.pins import PIN_PREFIX, list_pins
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.execution.local.lifecycle import reprobe
-from hamgr.controller.parts import Parts
+from hamgr.controller.nodes.executors import Executors
+from hamgr.controller.state.cluster import Cluster
+from hamgr.controller.transition.current import Transitions
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.registry import Registry
 from hamgr.local import protocol
 from hamgr.local.protocol import Update
 
 
-def record_update(parts: Parts, update: Update) -> None:
+def record_update(
+    cluster: Cluster,
+    cluster_state: ClusterState,
+    executors: Executors,
+    transitions: Transitions,
+    agents: Registry,
+    now: Callable[[], float],
+    update: Update,
+) -> None:
     """An update from a node that is down, or from an earlier boot, is dropped."""
-    state = parts.cluster_state
-    if state.membership(update.sender) not in UP or update.boot_id != parts.executors.get_boot_id(update.sender):
+    state = cluster_state
+    if state.membership(update.sender) not in UP or update.boot_id != executors.get_boot_id(update.sender):
         return
     if update.kind == protocol.REPROBE:
-        if parts.cluster.configuration is not None:
-            reprobe(parts, update.sender, [update.owner])
+        if cluster.configuration is not None:
+            reprobe(cluster, cluster_state, transitions, agents, update.sender, [update.owner])
         return
     if update.kind == protocol.FAILURE:
-        _record_failure(parts, update.sender, update.owner)
+        _record_failure(cluster_state, transitions, now, update.sender, update.owner)
         return
     before = (state.overrides.entries(), state.state(update.owner).attributes)
     if update.kind != protocol.TRANSIENT:
-        signature = Signature(f"an agent on {update.sender}", parts.now())
+        signature = Signature(f"an agent on {update.sender}", now())
         state.set_overrides(_override(state.overrides, update).signed(state.overrides, signature))
     elif state.membership(update.owner) in UP:
         state.update(update.owner, lambda node: history.set_attributes(node, {update.name: update.value}))
     has_changed = before != (state.overrides.entries(), state.state(update.owner).attributes)
     if has_changed and not update.name.startswith(protocol.PRIVATE_PREFIX):
-        parts.transitions.reschedule(f"an agent on {update.sender} has set {update.name}")
+        transitions.reschedule(f"an agent on {update.sender} has set {update.name}")
 
 
-def _record_failure(parts: Parts, node: str, instance: str) -> None:
+def _record_failure(
+    cluster_state: ClusterState, transitions: Transitions, now: Callable[[], float], node: str, instance: str
+) -> None:
     """Record `crm_resource --fail` as Pacemaker does. While an action runs, its result counts instead."""
-    state = parts.cluster_state.state(node)
+    state = cluster_state.state(node)
     entry = next((each for each in state.resources if each.id == instance and is_local(each.agent)), None)
     if (
         entry is None
@@ -54,12 +70,12 @@ def _record_failure(parts: Parts, node: str, instance: str) -> None:
         "asyncmon",
         node,
         rc=int(Ocf.FAILED_PROMOTED if history.was_promoted(entry) else Ocf.ERR_GENERIC),
-        call_id=parts.cluster_state.next_call_id(),
-        last_rc_change=int(parts.now()),
+        call_id=cluster_state.next_call_id(),
+        last_rc_change=int(now()),
         exit_reason="reported by crm_resource --fail",
     )
-    parts.cluster_state.set_state(history.note_outcome(history.record_result(state, failure), failure))
-    parts.transitions.reschedule(f"an agent on {node} has reported {instance} as failed")
+    cluster_state.set_state(history.note_outcome(history.record_result(state, failure), failure))
+    transitions.reschedule(f"an agent on {node} has reported {instance} as failed")
 
 
 def _override(overrides: Overrides, update: Update) -> Overrides:
