@@ -13,7 +13,7 @@ RUN if git rev-parse --quiet --verify 'HEAD^{commit}'; then \
       git clean -ffdxq; \
     elif [ -e .git ]; then \
       [ -n "$VERSION" ] || echo "Cannot read the commit, as in a linked worktree: pass --build-arg VERSION=..." >&2; \
-      rm -rf .git hamgr/_version.py; \
+      rm -rf .git hamgr/version.py; \
     fi
 ARG PIP_INDEX_URL
 # The versions of the lock, without its hashes: pip takes none for what it builds from this directory.

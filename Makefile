@@ -13,8 +13,8 @@ EXTENDED = -m "(extended and not essential or realtime) and not long"
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 # make test runs these too; make unit leaves them out.
-SIMULATIONS = tests/unit/setup/test_jobs.py tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
-  $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
+SIMULATIONS = tests/unit/setup/test_jobs.py tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencing/test_machine_world.py \
+  $(wildcard $(addprefix tests/unit/*/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
 SANDBOX_TESTS = tests/releases/test_rolling_upgrade.py tests/e2e tests/faults
 OTHER_TESTS = $(addprefix --ignore=,$(SANDBOX_TESTS) tests/incidents)
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
@@ -196,7 +196,7 @@ campaign-bugs: setup ## inject bugs into a copy of the source, and check that th
 kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (half an hour on two cores; JOBS=4 runs more in parallel; LEVEL=node POINT=17 replays one; PROFILE=light LEVEL=volume)
 	@set -o pipefail; HAMGR_PROFILE=$(PROFILE) HAMGR_KILL_EVERY=$(or $(EVERY),1) HAMGR_KILL_LEVEL="$(LEVEL)" HAMGR_KILL_POINT=$(or $(POINT),0) \
 	  $(BIN)/pytest -q -rP -n $(or $(JOBS),2) --dist worksteal -k "every_point or frozen_leader" tests/integration/daemon/test_hamgrd_killed.py \
-	  $(if $(LEVEL),,tests/integration/fencer/test_killed.py tests/integration/agents) | awk ' \
+	  $(if $(LEVEL),,tests/integration/fencing/test_killed.py tests/integration/agents) | awk ' \
 	    /^hamgrd: |^level |leaders killed|^FAILED |^[>E]  |^tests.*Error|^[0-9]+ (passed|failed)/; \
 	    /^hamgrd: / { killed += $$2; tried += $$5; levels++ }; \
 	    END { if (levels > 1) print "hamgrd: " killed " killed at " tried " points in all" }'
@@ -206,7 +206,7 @@ clean: ## remove what builds and tests leave
 
 .PHONY: fuzz campaign-scheduler bench-scheduler bench-cloud bench-at-rest
 fuzz: setup ## fuzz the records in etcd, N (5000) times
-	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
+	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/leader/test_fuzzed_keys.py
 
 campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) generated CIBs; figures in build/scheduler-campaign.json
 	@PYTHONPATH=tests $(BIN)/python -m scheduler.differential.campaign --count $(or $(N),10000) $(CAMPAIGN_ARGS)

@@ -13,7 +13,7 @@ from setuptools import setup
 
 NEXT_RELEASE = "0.7.0"
 ROOT = Path(__file__).parent
-STAMP = ROOT / "hamgr/_version.py"
+STAMP = ROOT / "hamgr/version.py"
 ARCHIVED = "$Format:%ct %h$"  # `git archive` fills this in
 
 

@@ -34,8 +34,8 @@ from hamgr_sandbox.demo.writer import Writer, longest_outage
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Direction
 
-from hamgr.fencer.history import FENCES
-from hamgr.fencer.record_json import read_record
+from hamgr.fencing.fencer.history import FENCES
+from hamgr.fencing.fencer.record_json import read_record
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE
 

@@ -34,13 +34,13 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from hamgr.api.events import Event
 from hamgr.clusterfile.load import load_yaml
-from hamgr.executor.registry import Registry
 from hamgr.kube.cache import Cache
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PVC, Kind, Obj
 from hamgr.kube.pods import is_parked, is_ready, node_of
+from hamgr.resources.executor.registry import Registry
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 

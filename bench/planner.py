@@ -19,10 +19,10 @@ from hamgr.cib.model import NodeState
 from hamgr.cluster.records import Records
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import load_yaml
-from hamgr.executor.registry import Registry
-from hamgr.planner.forecast import advance_snapshot, forecast
-from hamgr.planner.snapshot import Activity, Snapshot
-from hamgr.planner.stages import plan
+from hamgr.resources.executor.registry import Registry
+from hamgr.resources.planner.forecast import advance_snapshot, forecast
+from hamgr.resources.planner.snapshot import Activity, Snapshot
+from hamgr.resources.planner.stages import plan
 
 _NODES = ["n1", "n2", "n3"]
 _ROUNDS = 9

@@ -22,7 +22,7 @@ from hamgr_sandbox.demo.cluster import NotInTime
 from hamgr_sandbox.demo.writer import longest_outage
 from hamgr_sandbox.errors import SandboxError
 
-from hamgr.fencer.history import FENCES
+from hamgr.fencing.fencer.history import FENCES
 from hamgr.kube.objects import LABEL_ROLE, labels_of, name_of, uid_of
 
 _SPIN = "import sys, time\nend = time.monotonic() + float(sys.argv[1])\nwhile time.monotonic() < end: pass"

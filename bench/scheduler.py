@@ -29,7 +29,7 @@ sys.path[0] = str(ROOT / "tests")  # in the place of bench/, where this file is 
 from scheduler.differential.clusters import cib_number  # noqa: E402
 
 from hamgr.cib.xml.document import load_xml  # noqa: E402
-from hamgr.scheduler import schedule  # noqa: E402
+from hamgr.resources.scheduler import schedule  # noqa: E402
 
 RECORDED = Path(os.environ.get("HAMGR_CORPUS") or ROOT / "build" / "corpus") / "pacemaker" / "cib"
 HAMGR, MODULE, CRM, START = "hamgr simulate", "python -m, JSON", "crm_simulate -S", "python -c pass"

@@ -1,12 +1,21 @@
 """The public API for authors of resource agents. docs/develop/contributing.md has an example."""
 
 from hamgr.cib.model import Footprint
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
-from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.replicas import ReplicaState, ReplicaStatus
-from hamgr.executor.sets import PROMOTED, READS, STATE, STOPPED, UNPROMOTED, Peer, SharedRecord, promotion_score
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import NODE, labels_of
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
+from hamgr.resources.executor.sets import (
+    PROMOTED,
+    READS,
+    STATE,
+    STOPPED,
+    UNPROMOTED,
+    Peer,
+    SharedRecord,
+    promotion_score,
+)
 
 __all__ = [
     "NODE",

@@ -9,8 +9,8 @@ import sys
 from itertools import takewhile
 from pathlib import Path
 
-from hamgr.executor.metadata import Action, Metadata, Parameter
-from hamgr.executor.registry import Registry
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
+from hamgr.resources.executor.registry import Registry
 
 PAGE = Path(__file__).parents[1] / "docs/reference/agents.md"
 OWN_PACKAGE = "hamgr_agents."

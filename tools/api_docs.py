@@ -10,8 +10,8 @@ import sys
 from pathlib import Path
 
 from hamgr.api.exits import WHEN, name_of
-from hamgr.fencer.level_table import LEVELS
-from hamgr.fencer.topology import DEFAULT_LEVELS
+from hamgr.fencing.fencer.level_table import LEVELS
+from hamgr.fencing.fencer.topology import DEFAULT_LEVELS
 
 DOCS = Path(__file__).parents[1] / "docs"
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 from pathlib import Path
 
-from hamgr.fencer.level_table import LEVELS
-from hamgr.fencer.records import Phase
-from hamgr.fencer.status_view import PHASES
+from hamgr.fencing.fencer.level_table import LEVELS
+from hamgr.fencing.fencer.records import Phase
+from hamgr.fencing.fencer.status_view import PHASES
 
 DOCS = Path(__file__).parents[1] / "docs/images"
 

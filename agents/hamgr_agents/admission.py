@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from hamgr.executor.agent import PREVIEW, ActionContext
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.objects import POD, Obj, name_of, namespace_of
 from hamgr.kube.pods import has_ended, of_resource
 from hamgr.kube.quota import fits_quota
+from hamgr.resources.executor.agent import PREVIEW, ActionContext
 from hamgr_agents.observation import access
 from hamgr_agents.pod_template import parse_source
 

@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer, is_in_step
 from hamgr.kube.objects import LABEL_CLUSTER, Obj, is_terminating, labels_of, name_of, uid_of
 from hamgr.kube.snapshots import (
     class_of,
@@ -20,6 +19,7 @@ from hamgr.kube.snapshots import (
     source_of,
     why_not_ready,
 )
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer, is_in_step
 
 _OLDEST_S = 24 * 3600.0  # a large disk's snapshot takes hours; what is older the master's binary log may not reach
 

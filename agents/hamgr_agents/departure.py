@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import NODE, POD, Obj, pod_name, uid_of
 from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours, node_of, on_node
@@ -16,6 +15,7 @@ from hamgr.kube.volumes import (
     users_of_claim,
     written_sources,
 )
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.observation import access, ask_for, volume_behind, why_held, why_not_gone
 
 

@@ -10,10 +10,10 @@ import threading
 from pathlib import Path
 from typing import ClassVar
 
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
-from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.sets import PROMOTED
 
 _STOPPED, _STARTED, _PROMOTED = "", "started", "promoted"
 _SLICE_S = 0.05

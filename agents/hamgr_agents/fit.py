@@ -5,7 +5,6 @@ from __future__ import annotations
 from contextlib import suppress
 
 from hamgr.agent import ActionContext
-from hamgr.executor.agent import PREVIEW
 from hamgr.kube.errors import KubeError
 from hamgr.kube.fit import Forecast
 from hamgr.kube.objects import (
@@ -21,6 +20,7 @@ from hamgr.kube.occupancy import Fit
 from hamgr.kube.occupants import Occupant
 from hamgr.kube.pod_rules import selects
 from hamgr.kube.volumes import claims_of
+from hamgr.resources.executor.agent import PREVIEW
 from hamgr_agents.observation import access
 
 _MALFORMED = (AttributeError, KeyError, TypeError, ValueError, ArithmeticError)  # the API server says what is wrong

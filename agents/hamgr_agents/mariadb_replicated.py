@@ -11,11 +11,11 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import ClassVar
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.metadata import Action, Capabilities, Metadata
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import CHECK_SINGLE, CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import Obj
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata
+from hamgr.resources.executor.sets import CHECK_SINGLE, CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.replication.record import from_json

@@ -11,13 +11,13 @@ import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import AILING
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import POD, Obj, uid_of
 from hamgr.kube.pods import Judgment, PodState, back_off_s
 from hamgr.kube.volumes import UnusableVolume, written_claims
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import AILING
 from hamgr_agents.observation import access, volume_behind
 from hamgr_agents.slow_start import startup_probe_s
 

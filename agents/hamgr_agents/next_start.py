@@ -7,9 +7,9 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import Obj, uid_of
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.observation import access
 from hamgr_agents.pod_template import TemplateError
 

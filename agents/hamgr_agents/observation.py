@@ -9,8 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from hamgr.backoff import doubled
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound, Unavailable
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, is_terminating, name_of, namespace_of, uid_of
@@ -26,6 +25,7 @@ from hamgr.kube.volumes import (
     resolve_pv,
     volume_of,
 )
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr_agents.rivals import Rival
 
 if TYPE_CHECKING:

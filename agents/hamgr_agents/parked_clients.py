@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import Conflict, KubeError, NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LABEL_SERVES, POD, Obj, is_terminating, labels_of
 from hamgr.kube.pods import is_parked
 from hamgr.kube.services import set_flag
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.observation import access
 
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import ClassVar
 
-from hamgr.executor.agent import ActionContext, ActionResult, Agent
-from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.agent import ActionContext, ActionResult, Agent
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.pod_template import TemplateError, essence
 from hamgr_agents.pods.rollout import PodRollout

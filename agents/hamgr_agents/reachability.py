@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube import kubelets
 from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE, Obj, uid_of
 from hamgr.kube.pods import PodState, judge_pod
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.observation import access
 from hamgr_agents.sql import code_of
 

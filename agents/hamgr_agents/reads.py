@@ -1,20 +1,20 @@
 """Which instances of a promotable set serve reads: a label on each, that a Service of its own selects.
 
-An instance's agent says by an attribute whether it may (`hamgr.executor.sets.READS`): a replica that lags, or whose
-replication has stopped, serves stale rows for hours without any error.
+An instance's agent says by an attribute whether it may (`hamgr.resources.executor.sets.READS`): a replica that lags,
+or whose replication has stopped, serves stale rows for hours without any error.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.objects import LABEL_READS, Obj, instance_of, labels_of
 from hamgr.kube.pods import is_parked, node_of, of_resource
 from hamgr.kube.services import set_reads
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout
+from hamgr.resources.executor.sets import PROMOTED, READS, UNPROMOTED, Peer
 from hamgr_agents.observation import access
 
 

@@ -15,10 +15,7 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import ClassVar
 
-from hamgr.executor.agent import ALSO_STOPPED, CHECK_START, POD_RESOURCES, RAN_HERE, ActionContext, ActionResult, Agent
-from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import AlreadyExists, Forbidden, NotFound
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
@@ -57,6 +54,17 @@ from hamgr.kube.services import (
     selects,
     waits_for_readiness,
 )
+from hamgr.resources.executor.agent import (
+    ALSO_STOPPED,
+    CHECK_START,
+    POD_RESOURCES,
+    RAN_HERE,
+    ActionContext,
+    ActionResult,
+    Agent,
+)
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.sets import PROMOTED
 from hamgr_agents import reads
 from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import Due, access, ask_for, look_up, settle, waiting

@@ -10,11 +10,11 @@ import time
 from collections.abc import Iterator
 
 from hamgr.cib.instances import base_of
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_NODE, POD, PVC, Obj, instance_of, is_terminating, uid_of
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT
 from hamgr.kube.volumes import users_of_claim
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.cloning import Create, Discard, Donor, Wanted, towards_claim
 from hamgr_agents.observation import access, ask_for, look_up
 

@@ -18,9 +18,7 @@ from functools import partial
 from typing import ClassVar
 
 from hamgr.batching import BatchedReads
-from hamgr.executor.agent import CHECK_START, STILL_CONFIGURED, ActionContext, ActionResult, Agent
-from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.affinity import why_not_for_volume
 from hamgr.kube.errors import AlreadyExists, KubeError, NotFound
 from hamgr.kube.objects import (
@@ -64,6 +62,8 @@ from hamgr.kube.volumes import (
     users_of_claim,
     volume_of,
 )
+from hamgr.resources.executor.agent import CHECK_START, STILL_CONFIGURED, ActionContext, ActionResult, Agent
+from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr_agents.binding import Await, Refuse, towards_bound
 from hamgr_agents.observation import (
     Due,

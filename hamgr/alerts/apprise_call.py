@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 import apprise
 
-from hamgr.alerts._chat_urls import find_apprise_url
+from hamgr.alerts.chat_urls import find_apprise_url
 from hamgr.files import read_file
 from hamgr.lookups import remember_addresses, replace_resolver
 from hamgr.masking import Mask, hide_url_tokens

@@ -24,7 +24,7 @@ from tenacity import RetryError, Retrying, retry_if_exception_type, wait_exponen
 from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
-from hamgr.alerts._chat_urls import find_apprise_url
+from hamgr.alerts.chat_urls import find_apprise_url
 from hamgr.alerts.request import Reply, send_request
 from hamgr.lookups import find_addresses, list_hurried_environments, recall_addresses
 from hamgr.masking import hide_url_tokens

@@ -12,7 +12,7 @@ from hamgr import __version__
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import text_of
 from hamgr.api.short_ids import shorten_ids
-from hamgr.executor.ocf import ExecStatus, Ocf, rc_text, status_text
+from hamgr.cib.ocf import ExecStatus, Ocf, rc_text, status_text
 
 SCHEMA = 1
 """Of a webhook's body: rises when a key changes its meaning."""

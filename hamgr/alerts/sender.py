@@ -20,9 +20,9 @@ from math import inf
 
 import structlog
 
-from hamgr.alerts._drills import DrillMarker
 from hamgr.alerts.delivery import NotDelivered, NotDeliveredYet, Webhooks, is_chat, look_up_ahead, run
 from hamgr.alerts.directories import Directories, NotAllowed
+from hamgr.alerts.drills import DrillMarker
 from hamgr.alerts.message import CHAT_BYTES, TEST, Message, body, environment, format_chat, format_line, message_of
 from hamgr.api.events import Event
 from hamgr.api.incident import text_of

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from hamgr.api._bounds import LAST_TIME, Bounds
-from hamgr.api._data_verdict import DataVerdict
-from hamgr.api._incident_data import describe_verdict
+from hamgr.api.bounds import LAST_TIME, Bounds
+from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.events import WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, seconds, text_of
+from hamgr.api.incident_data import describe_verdict
 from hamgr.api.incidents import incidents
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.wire import from_value

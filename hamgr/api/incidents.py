@@ -6,31 +6,22 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from math import inf
 
-from hamgr.api._incident_data import describe_data, doubt_overlapped_data
-from hamgr.api._incident_outages import list_outages
-from hamgr.api._incident_steps import Happened, list_steps
-from hamgr.api._story import (
-    AFTERMATH_S,
-    Noted,
-    Story,
-    is_drill,
-    is_fault,
-    is_observed_outage,
-    is_order,
-    read_time,
-)
-from hamgr.api._story import Decision as Decision
-from hamgr.api._story import ends_promoted as ends_promoted
-from hamgr.api._story import interrupts as interrupts
-from hamgr.api._story import stops as stops
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.incident import seconds as seconds
 from hamgr.api.incident import text_of as text_of
+from hamgr.api.incident_data import describe_data, doubt_overlapped_data
+from hamgr.api.incident_outages import list_outages
 from hamgr.api.incident_resets import add_resets, add_sessions
+from hamgr.api.incident_steps import Happened, list_steps
 from hamgr.api.promotion_verdict import Numbered
 from hamgr.api.resets import CONNECTIONS_RESET, SESSIONS_ENDED
 from hamgr.api.status import FenceStatus
+from hamgr.api.story import AFTERMATH_S, Noted, Story, is_drill, is_fault, is_observed_outage, is_order, read_time
+from hamgr.api.story import Decision as Decision
+from hamgr.api.story import ends_promoted as ends_promoted
+from hamgr.api.story import interrupts as interrupts
+from hamgr.api.story import stops as stops
 
 _REST_S = 15.0  # on an idle cluster, a longer gap between events begins a new story
 _LEADERSHIP = ("leader", "handing_over")  # on an idle cluster, these begin a new story

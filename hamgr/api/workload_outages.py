@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from hamgr.api._bounds import Bounds
-from hamgr.api._bounds import find_last_service as find_last_service
-from hamgr.api._old_outages import measure_old_outage
+from hamgr.api.bounds import Bounds
+from hamgr.api.bounds import find_last_service as find_last_service
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Outage, seconds, text_of
+from hamgr.api.old_outages import measure_old_outage
 
 _ATTACHER_WAITS = ("attacher_lost", "attacher_lease_released", "attacher_took_over")
 

@@ -6,11 +6,6 @@ from collections.abc import Mapping
 
 import click
 
-from hamgr.adoption import adopting
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.steps import rehearse_phases
-from hamgr.adoption.workload import Workload
 from hamgr.api.codes import NO, YES
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
@@ -27,6 +22,11 @@ from hamgr.cli.handover import (
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.store_leader import as_leader
+from hamgr.resources.adoption import adopting
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.steps import rehearse_phases
+from hamgr.resources.adoption.workload import Workload
 from hamgr.store.store import Store
 
 

@@ -15,9 +15,9 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
 from hamgr.cli.screen import fitted
-from hamgr.executor.metadata import Metadata, Parameter
-from hamgr.executor.registry import Registry
-from hamgr.local.catalog import Catalog, NoMetadata
+from hamgr.resources.executor.metadata import Metadata, Parameter
+from hamgr.resources.executor.registry import Registry
+from hamgr.resources.local.catalog import Catalog, NoMetadata
 
 
 @click.command()

@@ -20,7 +20,7 @@ from hamgr.cli.leader_client import ask
 from hamgr.clusterfile.load import ClusterFile
 
 if TYPE_CHECKING:
-    from hamgr.fencer.devices.programs import Programs
+    from hamgr.fencing.fencer.devices.programs import Programs
 
 
 @click.command()
@@ -94,8 +94,8 @@ def check_agents(cluster_file: ClusterFile, file: Path, programs: Programs) -> l
 
     Returns what could not be checked, as sentences. Raises CommandError with what is wrong.
     """
-    from hamgr.cluster.fence_levels import usable_devices
-    from hamgr.fencer.devices.configured import check_device
+    from hamgr.fencing.fence_levels import usable_devices
+    from hamgr.fencing.fencer.devices.configured import check_device
 
     wrong, unchecked = [], []
     for device in usable_devices(cluster_file.fencing)[0].values():

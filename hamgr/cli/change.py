@@ -22,12 +22,12 @@ from hamgr.cli.pinned_clones import require_pinned_clones
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.revisions import require_ours, stale, write
 from hamgr.cli.waiting import until_rest
-from hamgr.cluster.light_profile import find_unsupported, warn_about_sets
-from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.clusterfile.naming import add_cluster_name
-from hamgr.planner.preview import Foresight
-from hamgr.planner.snapshot import Snapshot
+from hamgr.resources.light_profile import find_unsupported, warn_about_sets
+from hamgr.resources.planner.preview import Foresight
+from hamgr.resources.planner.snapshot import Snapshot
+from hamgr.resources.runnable import find_unrunnable
 from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store
 

@@ -15,7 +15,7 @@ from hamgr.store.store import Store
 
 def check_disks(cluster_file: ClusterFile, file: Path) -> None:
     """Refuse a file by which two resources would use one disk, or one could not be stopped. Raises CommandError."""
-    from hamgr.cluster.claims import refused_disks
+    from hamgr.resources.claims import refused_disks
 
     if wrong := refused_disks(cluster_file.to_cib(), cluster_file.agents):
         raise CommandError(problems_in(file, wrong), Exit.CONFIG)
@@ -23,8 +23,8 @@ def check_disks(cluster_file: ClusterFile, file: Path) -> None:
 
 def notes(cluster_file: ClusterFile) -> list[str]:
     """What is valid and yet to be known."""
-    from hamgr.cluster.claims import loose_disks, readers_beside_writers
     from hamgr.clusterfile.fencing import open_secrets
+    from hamgr.resources.claims import loose_disks, readers_beside_writers
 
     return [
         *bundle_notes(cluster_file),

@@ -72,7 +72,7 @@ def _revisions(store: Store) -> Iterator[str]:
 
 
 def _agents(_ctx: click.Context) -> Iterable[str]:
-    from hamgr.executor.registry import Registry
+    from hamgr.resources.executor.registry import Registry
 
     return Registry().names()
 

@@ -119,7 +119,7 @@ def diff(ctx: click.Context, /, other: Path | None, file: Path | None, output: s
     if found.interrupted:
         click.echo(f"It would interrupt {', '.join(found.interrupted)}.")
     if place and found.snapshot is not None:
-        from hamgr.planner.gitops import ANNOTATION, fingerprint, stopped_by
+        from hamgr.resources.planner.gitops import ANNOTATION, fingerprint, stopped_by
 
         if stopped_by(found.cluster_file, found.snapshot):
             click.echo(f'ConfigMap {place} needs the annotation {ANNOTATION}: "{fingerprint(change.text)}" for that.')

@@ -26,7 +26,7 @@ from hamgr.cib.scores import INFINITY
 from hamgr.cluster.tree import tree
 from hamgr.clusterfile.presets import OPTIONS_ID
 from hamgr.clusterfile.rules import render_rule
-from hamgr.planner.placement.node_bans import is_ours
+from hamgr.resources.planner.placement.node_bans import is_ours
 
 ORDERED, FILE, BUILT_IN = "ordered", "cluster file", "default"
 PRESET = "Helm values"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     import click
 
-    from hamgr.fencer.devices.programs import Programs
+    from hamgr.fencing.fencer.devices.programs import Programs
     from hamgr.kube.connection import KubeConfig
     from hamgr.kube.gateway import Kube
     from hamgr.store.config import StoreConfig
@@ -98,7 +98,7 @@ def store_config(target: Target) -> StoreConfig:
 
 def fence_programs(target: Target) -> Programs:
     """Which fence agents this machine runs, by hamgrd's settings. Raises CommandError."""
-    from hamgr.fencer.devices.programs import Programs
+    from hamgr.fencing.fencer.devices.programs import Programs
 
     settings, base = _settings(target)
     section, default = _mapping(settings, "fence-agents"), Programs()

@@ -22,7 +22,7 @@ from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.waiting import USUAL_S, until_rest
 from hamgr.cluster.tree import whole_of
-from hamgr.planner.preview import Foresight
+from hamgr.resources.planner.preview import Foresight
 from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
 

@@ -30,8 +30,8 @@ from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.status import render_how, render_step
 from hamgr.cli.screen import fitted
 from hamgr.cli.waiting import until_rest
-from hamgr.fencer.record_json import read_record
-from hamgr.fencer.status_view import as_status
+from hamgr.fencing.fencer.record_json import read_record
+from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.store import Store
 from hamgr.store.values import Change
 

@@ -21,9 +21,9 @@ from hamgr.cli.name_check import require_node
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.status import render_how, render_step, render_time
 from hamgr.cli.screen import fitted
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.records import FenceRecord
-from hamgr.fencer.status_view import as_status
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.records import FenceRecord
+from hamgr.fencing.fencer.status_view import as_status
 
 DEVICE_TIMEOUT_S = 180.0
 

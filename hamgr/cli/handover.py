@@ -9,10 +9,6 @@ from typing import Any, TypeVar
 
 import click
 
-from hamgr.adoption import handover
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
@@ -23,6 +19,10 @@ from hamgr.cli.store_leader import StoreLeader
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
+from hamgr.resources.adoption import handover
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store.errors import RequestTimeout, StoreUnavailable
 from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store

@@ -17,9 +17,9 @@ from hamgr.cib.xml.elements import Element
 from hamgr.cib.xml.values import CibError
 from hamgr.cli.exits import CommandError
 from hamgr.clusterfile.load import ClusterFile, ConfigError, dump_yaml, load_yaml
-from hamgr.executor.registry import Registry
-from hamgr.importer.convert import Translation
-from hamgr.importer.salvage import without
+from hamgr.resources.executor.registry import Registry
+from hamgr.resources.importer.convert import Translation
+from hamgr.resources.importer.salvage import without
 
 # Sections of a CIB's configuration that the model knows; anything else is named and left.
 _SECTIONS = frozenset(

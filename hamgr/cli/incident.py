@@ -23,8 +23,8 @@ from hamgr.cli.render.incident import describe_gaps, render_incident, render_lis
 from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.status_view import as_status
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 

@@ -71,7 +71,7 @@ def _is_kind(verb: str, command: click.Command, word: str) -> bool:
         return word in POD_WORDS
     if verb not in _NAMES_A_WORKLOAD and not any("KIND/NAME" in (p.metavar or "") for p in command.params):
         return False
-    from hamgr.protection.workloads import parse_reference  # most commands need none of its imports
+    from hamgr.protect.workloads.workload import parse_reference  # most commands need none of its imports
 
     try:
         parse_reference(f"{word}/name")

@@ -26,11 +26,11 @@ from hamgr.cluster.tree import Configured, primitives, tree
 from hamgr.clusterfile.load import ClusterFile, ConfigError
 from hamgr.clusterfile.preset_reader import read_published
 from hamgr.kube.objects import pod_name
-from hamgr.planner.node_set import select_nodes
-from hamgr.planner.placement.assembly import Assembler
-from hamgr.planner.preview import Foresight, foresee, obstacle, parts, places
-from hamgr.planner.published import infer_activity, read_activity
-from hamgr.planner.snapshot import Activity, Snapshot
+from hamgr.nodes.node_set import select_nodes
+from hamgr.resources.planner.placement.assembly import Assembler
+from hamgr.resources.planner.preview import Foresight, foresee, obstacle, parts, places
+from hamgr.resources.planner.published import infer_activity, read_activity
+from hamgr.resources.planner.snapshot import Activity, Snapshot
 from hamgr.store.revisions import CONFIG
 from hamgr.store.store import Store
 

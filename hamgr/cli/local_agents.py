@@ -15,8 +15,8 @@ from hamgr.cli.exits import CommandError
 from hamgr.cluster.tree import flatten, inherit_meta, list_ancestry, primitives
 from hamgr.clusterfile.agents import name_of
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.local.catalog import Catalog, NoMetadata
-from hamgr.local.validation import check_operations, check_parameters
+from hamgr.resources.local.catalog import Catalog, NoMetadata
+from hamgr.resources.local.validation import check_operations, check_parameters
 
 _ADD_MONITOR = "add `operations: {monitor: {}}`"
 

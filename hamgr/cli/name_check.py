@@ -39,7 +39,7 @@ def require_resource(store: Store, name: str) -> None:
 def find_workload(store: Store, name: str) -> WorkloadStatus | None:
     """Return the protected workload [[NAMESPACE/]KIND/]NAME, within -n. Resources go first. Raises CommandError."""
     from hamgr.kube.workloads import format_id  # slow, and `events` mostly needs none of it
-    from hamgr.protection.workloads import parse_reference  # slow, and `events` mostly needs none of it
+    from hamgr.protect.workloads.workload import parse_reference  # slow, and `events` mostly needs none of it
 
     status = published(store)
     if any(name in (each.id, base_of(each.id)) for each in all_resources(status.resources)):

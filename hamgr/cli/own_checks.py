@@ -14,7 +14,7 @@ from hamgr.kube.connection import KubeConfig
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD
-from hamgr.protection.workloads import Workload, parse_reference
+from hamgr.protect.workloads.workload import Workload, parse_reference
 
 _MOST = 20
 

@@ -1,11 +1,11 @@
-"""`hamgr.adoption.pair.Pair` for programs written for 0.4.0."""
+"""`hamgr.resources.adoption.pair.Pair` for programs written for 0.4.0."""
 
 from __future__ import annotations
 
-from hamgr.adoption import pair
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.pairing import Pairing
 from hamgr.cli.store_leader import StoreLeader
+from hamgr.resources.adoption import pair
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.pairing import Pairing
 from hamgr.store.store import Store
 
 

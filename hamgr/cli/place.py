@@ -23,7 +23,7 @@ from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.render.times import day_and_time
 from hamgr.cli.switching import switch
 from hamgr.cluster.tree import is_unique, whole_of
-from hamgr.planner.preview import Foresight, roles_of
+from hamgr.resources.planner.preview import Foresight, roles_of
 from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -10,14 +10,14 @@ from pathlib import Path
 import click
 import yaml
 
-from hamgr.adoption.rendered import patch_manifests
-from hamgr.adoption.workload import Workload
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.handover import connect_to_kubernetes
 from hamgr.files import MAX_DOCUMENT_BYTES, read_stream
 from hamgr.kube.connection import KubeConfig
+from hamgr.resources.adoption.rendered import patch_manifests
+from hamgr.resources.adoption.workload import Workload
 
 
 def explain_helm_route(workload: Workload) -> str:

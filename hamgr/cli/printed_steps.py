@@ -8,10 +8,20 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import yaml
 
-from hamgr.adoption.steps import PASSWORD_BYTES, Change, Create, Delete, Do, Phase, Step, WriteFile, list_steps
-from hamgr.adoption.workload import Patch
 from hamgr.cli.change import difference
 from hamgr.kube.objects import SECRET, labels_of, name_of, namespace_of
+from hamgr.resources.adoption.steps import (
+    PASSWORD_BYTES,
+    Change,
+    Create,
+    Delete,
+    Do,
+    Phase,
+    Step,
+    WriteFile,
+    list_steps,
+)
+from hamgr.resources.adoption.workload import Patch
 
 _HEADER = "Carry out these steps in order. Where Git has a field or the cluster file, commit the change instead."
 

@@ -13,13 +13,11 @@ from typing import Any, TypeVar
 
 import click
 
-from hamgr.adoption.workload import Patch
 from hamgr.api.codes import LOSS_NOT_ACCEPTED
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotect
 from hamgr.api.status import StatusDoc, WorkloadStatus, some_of
 from hamgr.api.verdict import Verdict, Verdicts
-from hamgr.cli._restart_wait import list_pods
 from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, find_own_namespace, open_store, target
@@ -42,9 +40,10 @@ from hamgr.cli.protect_report import (
     render_short_checks,
 )
 from hamgr.cli.render.short_doctor import list_corrections
+from hamgr.cli.restart_wait import list_pods
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
-from hamgr.fencer.unfence import list_tainted_nodes, unfence_by_order
+from hamgr.fencing.fencer.unfence import list_tainted_nodes, unfence_by_order
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
@@ -52,9 +51,10 @@ from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.workloads import LABEL_PROTECT, PROTECTED, format_id
-from hamgr.protection.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
-from hamgr.protection.replacement import FAILOVER_LOSES, describe_failover_price
-from hamgr.protection.workloads import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload, parse_reference
+from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
+from hamgr.protect.workloads.replacement import FAILOVER_LOSES, describe_failover_price
+from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload, parse_reference
+from hamgr.resources.adoption.workload import Patch
 from hamgr.store.errors import StoreError
 from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store

@@ -18,9 +18,9 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, PV, PVC, VOLUME_ATTACHMENT, labels_of
 from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
-from hamgr.protection.catalog import Catalog
-from hamgr.protection.replacement import FAILOVER_LOSES
-from hamgr.protection.workloads import Workload
+from hamgr.protect.workloads.catalog import Catalog
+from hamgr.protect.workloads.replacement import FAILOVER_LOSES
+from hamgr.protect.workloads.workload import Workload
 
 _NAMESPACED = (POD, PVC, *WORKLOAD_KINDS)
 _UNCHANGED = ". Nothing was changed"

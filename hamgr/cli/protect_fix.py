@@ -12,8 +12,9 @@ import yaml
 from hamgr.api.codes import DATA_AT_RISK, DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc
-from hamgr.cli._old_probe_files import INIT_CONTAINER, OldProbeFiles
-from hamgr.cli._restart_wait import (
+from hamgr.cli.exits import CommandError
+from hamgr.cli.old_probe_files import INIT_CONTAINER, OldProbeFiles
+from hamgr.cli.restart_wait import (
     await_new_pods,
     explain_restart_risk,
     has_seen_template,
@@ -21,13 +22,12 @@ from hamgr.cli._restart_wait import (
     is_start_killed,
     is_starting,
 )
-from hamgr.cli.exits import CommandError
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Kind, Obj, controller_of, listed_in, name_of
 from hamgr.kube.pods import is_ready
-from hamgr.protection.advice import (
+from hamgr.protect.workloads.advice import (
     OLD_WRITE_PROBE,
     PROBE_ENDS_START,
     ROLLING_UPDATE,
@@ -39,11 +39,11 @@ from hamgr.protection.advice import (
     explain_old_losses,
     has_delay_price,
 )
-from hamgr.protection.data_directory import ANNOTATION_DIRECTORY
-from hamgr.protection.main_server import GetConfigMap
-from hamgr.protection.start_probes import DELAY_PRICE
-from hamgr.protection.workloads import Workload
-from hamgr.protection.write_probe import list_old_files, make_write_probe
+from hamgr.protect.workloads.data_directory import ANNOTATION_DIRECTORY
+from hamgr.protect.workloads.main_server import GetConfigMap
+from hamgr.protect.workloads.start_probes import DELAY_PRICE
+from hamgr.protect.workloads.workload import Workload
+from hamgr.protect.workloads.write_probe import list_old_files, make_write_probe
 
 WRITE_PROBE_PRICE = (
     "If the disk stalls for more than three minutes, the kubelet kills the server even though the disk may come back, "

@@ -14,9 +14,9 @@ from hamgr.cli.render.diagnosis import render_diagnosis
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.short_doctor import is_correctable, list_problems, state_verdicts
 from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.protection.advice import ROLLING_UPDATE
-from hamgr.protection.data_safety import ANNOTATION_ACCEPT_LOSS
-from hamgr.protection.workloads import ANNOTATION_REPLICAS
+from hamgr.protect.workloads.advice import ROLLING_UPDATE
+from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS
+from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS
 
 
 @dataclass(frozen=True)

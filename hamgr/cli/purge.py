@@ -13,7 +13,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import TEXT, as_document, output_option
-from hamgr.fencer.unfence import list_tainted_nodes, unfence_by_order
+from hamgr.fencing.fencer.unfence import list_tainted_nodes, unfence_by_order
 from hamgr.kube import leftovers, objects
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
@@ -22,7 +22,7 @@ from hamgr.kube.leftovers import Leftover
 from hamgr.kube.objects import name_of, namespace_of
 from hamgr.kube.takers import ANNOTATION_SHARED
 from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.protection.workloads import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED
+from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED
 
 _STAMPS = (objects.ANNOTATION_LEADER, objects.ANNOTATION_RETRIED, objects.ANNOTATION_MOVED, objects.ANNOTATION_FENCE)
 _OF_WORKLOADS = (ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, ANNOTATION_SHARED)

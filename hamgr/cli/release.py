@@ -9,18 +9,6 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 import click
 
-from hamgr.adoption import releasing, shared_steps
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.offline import (
-    OfflineRelease,
-    find_lent_workloads,
-    list_running,
-    sketch_from_pods,
-)
-from hamgr.adoption.resources import find_application, list_claims_in_file
-from hamgr.adoption.steps import WriteFile, list_steps, rehearse_phases
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.status import some_of
 from hamgr.cib.instances import base_of
@@ -47,6 +35,13 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.workloads import is_adopted
+from hamgr.resources.adoption import releasing, shared_steps
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.offline import OfflineRelease, find_lent_workloads, list_running, sketch_from_pods
+from hamgr.resources.adoption.resources import find_application, list_claims_in_file
+from hamgr.resources.adoption.steps import WriteFile, list_steps, rehearse_phases
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store import revisions
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.store import Store

@@ -7,10 +7,6 @@ from contextlib import suppress
 
 import click
 
-from hamgr.adoption.deleted_namespace import NamespaceRelease, explain_held_namespace, is_held, list_namespaces
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.steps import run_phases
-from hamgr.adoption.workload import AdoptionError
 from hamgr.api.status import some_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import confirm
@@ -19,6 +15,15 @@ from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import PVC, name_of, namespace_of
+from hamgr.resources.adoption.deleted_namespace import (
+    NamespaceRelease,
+    explain_held_namespace,
+    is_held,
+    list_namespaces,
+)
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.steps import run_phases
+from hamgr.resources.adoption.workload import AdoptionError
 
 
 def plan_deleted_namespaces(

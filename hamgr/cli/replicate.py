@@ -6,12 +6,6 @@ from collections.abc import Iterator
 
 import click
 
-from hamgr.adoption import replicating
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.replicating import Wishes
-from hamgr.adoption.steps import Create, list_steps, rehearse_phases
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
 from hamgr.cli.change import difference
@@ -31,6 +25,12 @@ from hamgr.cli.store_leader import as_leader
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import STATEFUL_SET, name_of
 from hamgr.kube.workloads import is_adopted
+from hamgr.resources.adoption import replicating
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.replicating import Wishes
+from hamgr.resources.adoption.steps import Create, list_steps, rehearse_phases
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store.store import Store
 
 _COST = """\

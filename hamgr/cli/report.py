@@ -41,19 +41,19 @@ from hamgr.cli.render.events import render_event
 from hamgr.cli.render.incident import render_incident
 from hamgr.cli.render.status import render_status
 from hamgr.cluster.state import TEMPLATES
-from hamgr.executor.registry import Registry, UnknownAgent
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.status_view import as_status
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.status_view import as_status
 from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, SECRET, STATEFUL_SET
 from hamgr.kube.quoted import find_passwords
 from hamgr.masking import READ, Mask, is_secret_name, secrets_in
 from hamgr.nesting import load_yaml
-from hamgr.planner import codec
-from hamgr.planner.published import ACTIVITY
-from hamgr.planner.redaction import redact_snapshot
-from hamgr.planner.snapshot import Snapshot
+from hamgr.resources.executor.registry import Registry, UnknownAgent
+from hamgr.resources.planner import codec
+from hamgr.resources.planner.published import ACTIVITY
+from hamgr.resources.planner.redaction import redact_snapshot
+from hamgr.resources.planner.snapshot import Snapshot
 from hamgr.store.errors import StoreError
 from hamgr.store.eventlog import EVENTS, read_events
 from hamgr.store.membership import MEMBERS

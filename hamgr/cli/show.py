@@ -29,7 +29,7 @@ from hamgr.cli.screen import wants_short_form
 from hamgr.cli.status import fetch
 from hamgr.clusterfile.agents import name_of, registry_name
 from hamgr.masking import is_secret_name
-from hamgr.planner.preview import roles_of
+from hamgr.resources.planner.preview import roles_of
 from hamgr.store.store import Store
 
 _SECRET = "***"
@@ -155,7 +155,7 @@ def show(ctx: click.Context, resource: str, everything: bool, output: str) -> in
 
 def _params(primitive: Primitive, live: Live) -> dict[str, str]:
     """Its parameters; where an agent calls one private, it is not shown."""
-    from hamgr.executor.registry import Registry, UnknownAgent
+    from hamgr.resources.executor.registry import Registry, UnknownAgent
 
     try:
         metadata = Registry().get(registry_name(primitive.agent)).metadata

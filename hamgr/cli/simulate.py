@@ -28,13 +28,13 @@ from hamgr.cib.model import Cib
 from hamgr.cib.versions import VERSIONS
 from hamgr.cli import simulate_input
 from hamgr.cli.exits import CommandError
-from hamgr.scheduler import Transition, schedule, simulator
-from hamgr.scheduler.engine import effective_time, run
+from hamgr.resources.scheduler import Transition, schedule, simulator
+from hamgr.resources.scheduler.engine import effective_time, run
 
 if TYPE_CHECKING:
     from hamgr.cli.connection import Target
     from hamgr.clusterfile.load import ClusterFile
-    from hamgr.planner.fence_forecast import Wait
+    from hamgr.resources.planner.fence_forecast import Wait
 
 
 @dataclass(frozen=True)
@@ -107,7 +107,7 @@ def _failures(texts: Sequence[str], cib: Cib, now: int) -> dict[str, int]:
             what = f'--op-fail "{text}" is not of the form RSC_OP_INTERVAL@NODE=RC'
             raise CommandError(f"{what}, such as db_monitor_10000@n1=7", Exit.USAGE)
         _known_node(node, cib)
-        from hamgr.scheduler.unpack import status
+        from hamgr.resources.scheduler.unpack import status
 
         work = status.unpack(cib, effective_time(cib, now))
         if resource not in simulate_input.resource_names(work):
@@ -172,9 +172,9 @@ def _decide(options: Options) -> _Decision:
 def _plan(options: Options, now: int) -> _Decision:
     """Decide as the daemon does. A CIB needs none of these imports."""
     from hamgr.cli.simulate_snapshot import read_live_snapshot, read_snapshot_file
-    from hamgr.planner.placement.assembly import Assembler
-    from hamgr.planner.stages import plan
-    from hamgr.planner.waits import explain_waits
+    from hamgr.resources.planner.placement.assembly import Assembler
+    from hamgr.resources.planner.stages import plan
+    from hamgr.resources.planner.waits import explain_waits
 
     file: ClusterFile | None = None
     if options.file:
@@ -249,7 +249,7 @@ def _waits(file: ClusterFile | None, cib: Cib, transition: Transition, now: int)
     """For how much of a fence each start waits; of Pacemaker's CIB nothing is said that crm_simulate does not say."""
     if file is None or not any(action.task == "stonith" for action in transition.actions):
         return []
-    from hamgr.planner.fence_forecast import waits
+    from hamgr.resources.planner.fence_forecast import waits
 
     return list(waits(file, cib, transition, now))
 
@@ -271,7 +271,7 @@ def _json(_cib: Cib, now: int, transition: Transition, simulation: simulator.Sim
 
 def _text(cib: Cib, now: int, transition: Transition, simulation: simulator.Simulation, waits: list[Wait]) -> str:
     from hamgr.cli.render.simulate import render
-    from hamgr.scheduler.unpack import status
+    from hamgr.resources.scheduler.unpack import status
 
     when = effective_time(cib, now)
     text = render(status.unpack(cib, when), transition, simulation, status.unpack(simulation.cib, when))
@@ -284,7 +284,7 @@ def _text(cib: Cib, now: int, transition: Transition, simulation: simulator.Simu
 
 def _why(name: str, cib: Cib, now: int, output: str) -> str:
     from hamgr.cli.render import why
-    from hamgr.scheduler.output import explain
+    from hamgr.resources.scheduler.output import explain
 
     work = run(cib, now, explain=True)
     accounts = explain.accounts(work, name)

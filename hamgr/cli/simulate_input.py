@@ -9,14 +9,14 @@ from hamgr.cib.model import Cib
 from hamgr.cib.xml.document import load_xml
 from hamgr.cib.xml.values import CibError
 from hamgr.cli.exits import CommandError
-from hamgr.scheduler import simulator
+from hamgr.resources.scheduler import simulator
 
 TYPE_CHECKING = False  # as typing has it; neither that nor pathlib is cheap enough to import for nothing
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from hamgr.clusterfile.load import ClusterFile
-    from hamgr.scheduler.state.working_set import WorkingSet
+    from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 
 _NAMES_TOLD = 20

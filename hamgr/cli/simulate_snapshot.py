@@ -14,8 +14,8 @@ from hamgr.cli.live import read_live
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.files import MAX_DOCUMENT_BYTES, read_file
 from hamgr.nesting import load_json
-from hamgr.planner import codec
-from hamgr.planner.snapshot import Snapshot
+from hamgr.resources.planner import codec
+from hamgr.resources.planner.snapshot import Snapshot
 
 
 def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFile]:

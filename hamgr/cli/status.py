@@ -15,8 +15,8 @@ from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
 from hamgr.api.status import VERDICTS, StatusDoc, complete, verdict
 from hamgr.api.verdict import Verdicts
-from hamgr.cli._current_status import NEW_LEADER, fetch
 from hamgr.cli.connection import open_store, store_config, target
+from hamgr.cli.current_status import NEW_LEADER, fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Seconds

@@ -1,4 +1,4 @@
-"""The leader and its store, as the changes of mode in `hamgr.adoption` use them."""
+"""The leader and its store, as the changes of mode in `hamgr.resources.adoption` use them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.adoption.leader import ClusterText, Leader
 from hamgr.api.exits import Exit
 from hamgr.api.requests import A, Diagnose, Diagnosis, ForgetSet, Request, Switchover
 from hamgr.api.status import StatusDoc
@@ -26,6 +25,7 @@ from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.state import SETS
 from hamgr.doctor.lenders import MANAGERS_CHECK
+from hamgr.resources.adoption.leader import ClusterText, Leader
 from hamgr.store import revisions
 from hamgr.store.membership import MEMBERS, members_of
 from hamgr.store.requests import RequestRefused
@@ -34,7 +34,7 @@ from hamgr.store.store import Store
 
 @dataclass(frozen=True, slots=True)
 class StoreLeader:
-    """Implements `hamgr.adoption.leader.Leader`."""
+    """Implements `hamgr.resources.adoption.leader.Leader`."""
 
     store: Store
 

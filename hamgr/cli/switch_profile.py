@@ -15,11 +15,11 @@ from hamgr.cli.connection import Target, find_cluster_name, find_own_namespace, 
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import translate_errors
 from hamgr.cli.leader_client import confirm
-from hamgr.cluster.light_profile import find_unsupported, warn_about_sets
 from hamgr.cluster.profile_choice import ETCD, LIGHT, fetch_secret, list_clusters, read_choice, write_choice
-from hamgr.cluster.profile_switch import retire
 from hamgr.kube.gateway import Kube
-from hamgr.local.protocol import DECLARED
+from hamgr.nodes.executor_protocol import DECLARED
+from hamgr.profile_switch import retire
+from hamgr.resources.light_profile import find_unsupported, warn_about_sets
 from hamgr.store.membership import MEMBERS, PROMISES
 from hamgr.store.revisions import current
 from hamgr.store.store import Store

@@ -18,8 +18,8 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
-from hamgr.executor.ended_sessions import EndedSessions
-from hamgr.executor.sets import ENDED_SESSIONS, is_in_step
+from hamgr.resources.executor.ended_sessions import EndedSessions
+from hamgr.resources.executor.sets import ENDED_SESSIONS, is_in_step
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 

@@ -7,13 +7,6 @@ from collections.abc import Iterator
 import click
 from click.core import ParameterSource
 
-from hamgr.adoption import unreplicating
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.leader import Leader
-from hamgr.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
-from hamgr.adoption.steps import rehearse_phases
-from hamgr.adoption.unrecorded_pair import choose_unrecorded_disk
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.cli.change import difference
 from hamgr.cli.connection import target
@@ -27,6 +20,13 @@ from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.store_leader import as_leader
 from hamgr.cli.use_disk import start_on_disk
 from hamgr.doctor.lenders import find_manager
+from hamgr.resources.adoption import unreplicating
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
+from hamgr.resources.adoption.steps import rehearse_phases
+from hamgr.resources.adoption.unrecorded_pair import choose_unrecorded_disk
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store.store import Store
 
 

@@ -6,12 +6,6 @@ from collections.abc import Iterator
 
 import click
 
-from hamgr.adoption.disk_loss import explain_stale
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.pairing import ADOPTED, HIDE_SAVED
-from hamgr.adoption.steps import rehearse_phases, run_phases
-from hamgr.adoption.using_disk import DiskChoice, DiskUse, LossRefusedError, refuse_loss
-from hamgr.adoption.workload import AdoptionError
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import target
 from hamgr.cli.exits import CommandError
@@ -25,6 +19,12 @@ from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PVC, STATEFUL_SET
+from hamgr.resources.adoption.disk_loss import explain_stale
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.pairing import ADOPTED, HIDE_SAVED
+from hamgr.resources.adoption.steps import rehearse_phases, run_phases
+from hamgr.resources.adoption.using_disk import DiskChoice, DiskUse, LossRefusedError, refuse_loss
+from hamgr.resources.adoption.workload import AdoptionError
 
 
 def _describe(choice: DiskChoice) -> Iterator[str]:

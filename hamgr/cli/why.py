@@ -28,17 +28,17 @@ from hamgr.cli.status import fetch_checked
 from hamgr.cluster.pod_specs import source_of
 from hamgr.cluster.tree import primitives
 from hamgr.kube.workloads import format_id
-from hamgr.planner.fence_cost import describe_slow_storage
-from hamgr.planner.preview import explain_node_rules, roles_of
-from hamgr.planner.result import Wait
-from hamgr.planner.stages import plan
-from hamgr.planner.waits import explain_waits
-from hamgr.protection.workloads import parse_reference
-from hamgr.scheduler.engine import run
-from hamgr.scheduler.output import sentences
-from hamgr.scheduler.output.explain import Account, Candidate, accounts
-from hamgr.scheduler.state.constants import Variant
-from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.nodes.fence_cost import describe_slow_storage
+from hamgr.protect.workloads.workload import parse_reference
+from hamgr.resources.planner.preview import explain_node_rules, roles_of
+from hamgr.resources.planner.result import Wait
+from hamgr.resources.planner.stages import plan
+from hamgr.resources.planner.waits import explain_waits
+from hamgr.resources.scheduler.engine import run
+from hamgr.resources.scheduler.output import sentences
+from hamgr.resources.scheduler.output.explain import Account, Candidate, accounts
+from hamgr.resources.scheduler.state.constants import Variant
+from hamgr.resources.scheduler.state.working_set import WorkingSet
 from hamgr.store.store import Store
 
 _CHECK_S = 3.0  # for the first check of a new workload

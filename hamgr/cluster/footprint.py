@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.model import DEFAULT_FOOTPRINT, Footprint, NodeState, Primitive, Started
+from hamgr.cib.transition import GraphAction
 from hamgr.cluster.templates import volumes_in
 from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import Agents, capabilities_of, name_of
-from hamgr.scheduler.transition import GraphAction
 
 Disks = frozenset[tuple[str, str]]
 """(namespace, claim)"""

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field, replace
 
 from hamgr.cib import history
 from hamgr.cib.model import NodeState
+from hamgr.cib.transition import GraphAction
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.node_rules import NodeRule, read_bars
 from hamgr.cluster.overrides import Overrides
-from hamgr.scheduler.transition import GraphAction
 
 
 @dataclass(frozen=True, slots=True)

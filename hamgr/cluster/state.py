@@ -16,9 +16,9 @@ import structlog
 from hamgr.api.published import DOWNTIMES
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
+from hamgr.cib.transition import GraphAction
 from hamgr.cib.typed import checked
 from hamgr.cluster import homes
-from hamgr.cluster._stored_map import StoredMap
 from hamgr.cluster.homes import HOMES, Homes
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
@@ -27,7 +27,7 @@ from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.removal import leaving
 from hamgr.cluster.storage_times import STORAGE_TIMES, Samples, read_samples
-from hamgr.scheduler.transition import GraphAction
+from hamgr.cluster.stored_map import StoredMap
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER

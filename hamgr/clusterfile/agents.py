@@ -1,6 +1,7 @@
 """What the cluster file must know of an agent to check a resource and to fill in what was left out.
 
-The agents themselves live further up (`hamgr.executor`); whoever reads a cluster file hands their descriptions in.
+The agents themselves live further up (`hamgr.resources.executor`); whoever reads a cluster file hands their
+descriptions in.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hamgr.daemon.settings import Settings
-from hamgr.local.protocol import DECLARED
+from hamgr.nodes.executor_protocol import DECLARED
 from hamgr.store.store import Store
 
 

@@ -14,13 +14,13 @@ from urllib.parse import urlsplit
 import structlog
 
 from hamgr.daemon.settings import Settings
-from hamgr.heartbeat.exchange import Exchange, Sockets, ask, endpoint
-from hamgr.heartbeat.hearing import SUSPECT_S, Hearing
-from hamgr.heartbeat.notice import ASK_FOR_S, Notice
 from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE
-from hamgr.local.protocol import PRESENT
+from hamgr.nodes.executor_protocol import PRESENT
+from hamgr.nodes.heartbeat.exchange import Exchange, Sockets, ask, endpoint
+from hamgr.nodes.heartbeat.hearing import SUSPECT_S, Hearing
+from hamgr.nodes.heartbeat.notice import ASK_FOR_S, Notice
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import LEADER, name_holder
 from hamgr.store.membership import MEMBERS, MemberInfo, members_of, renews

@@ -32,9 +32,9 @@ from hamgr.daemon.settings import (
     store_config,
 )
 from hamgr.daemon.startup import start_patiently
-from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.connection import Connection
 from hamgr.kube.errors import BadConfiguration, Forbidden, KubeError, Unauthorized
+from hamgr.resources.executor.registry import UnknownAgent
 from hamgr.store.errors import StoreError
 from hamgr.store.format import StoreRetired
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from hamgr.clusterfile.preset_reader import FILE, make_unreadable, read_presets
 from hamgr.clusterfile.presets import Presets
 from hamgr.daemon.settings import Settings
-from hamgr.fencer.level_table import LEVELS, cluster_file_levels
+from hamgr.fencing.fencer.level_table import LEVELS, cluster_file_levels
 
 
 def load_presets(settings: Settings, base: Path) -> Presets:

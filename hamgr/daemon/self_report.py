@@ -16,19 +16,19 @@ from hamgr.alerts.message import describe_hamgr
 from hamgr.alerts.sender import AlertSender
 from hamgr.api.incident import text_of
 from hamgr.api.published import STOPPED
-from hamgr.controller.chore import Chore
-from hamgr.controller.signals.status_map import publish_stop
 from hamgr.daemon.no_leader import NoLeaderAlert, find_memory_file
 from hamgr.daemon.presets import load_presets
 from hamgr.daemon.settings import Settings
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
+from hamgr.leader.signals.status_map import publish_stop
 from hamgr.store.errors import CompareFailed, EtcdFull, StoreError
 from hamgr.store.leadership import LEADER, Leadership, name_holder
 from hamgr.store.membership import MEMBERS
 from hamgr.store.revisions import CONFIG
 from hamgr.store.store import Store
 from hamgr.store.values import Entry
+from hamgr.threads.chore import Chore
 
 PING_EVERY_S = 60.0
 _LOOK_S = 5.0

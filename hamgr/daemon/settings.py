@@ -17,7 +17,7 @@ from hamgr.clusterfile.complaints import validated
 from hamgr.clusterfile.options import duration_ms
 from hamgr.clusterfile.source import ConfigError, read_yaml
 from hamgr.clusterfile.values import DNS_LABEL, DNS_NAME, DnsLabel, DnsName, Duration, Section, Value, wrong
-from hamgr.fencer.devices.programs import Programs
+from hamgr.fencing.fencer.devices.programs import Programs
 from hamgr.files import read_file, read_text_file
 from hamgr.kube.connection import KubeConfig
 from hamgr.store.config import StoreConfig

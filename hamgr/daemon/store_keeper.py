@@ -10,16 +10,16 @@ import structlog
 
 from hamgr.cluster.config_copy import read_copy
 from hamgr.cluster.profile_choice import LIGHT, fetch_or_create_secret, fetch_secret, read_choice
-from hamgr.cluster.profile_switch import check_profile
-from hamgr.cluster.restored_keys import restore_from_backup, restore_from_memory
-from hamgr.controller.chore import Chore
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kubestore.leases import GRACE_S
 from hamgr.kubestore.rows import Rows
 from hamgr.kubestore.store import KubeStore
+from hamgr.leader.restored_keys import restore_from_backup, restore_from_memory
+from hamgr.profile_switch import check_profile
 from hamgr.store.format import FORMAT
 from hamgr.store.leadership import DEFAULT_TTL_S, LEADER, name_holder
+from hamgr.threads.chore import Chore
 
 _TERM_S = DEFAULT_TTL_S + GRACE_S  # no leader can renew its term while the store is lost
 _FOLLOWER_S = 2.0

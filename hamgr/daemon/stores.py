@@ -8,13 +8,13 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
-from hamgr.cluster.profile_switch import claim_store
 from hamgr.daemon.settings import Settings, kube_config, store_config
 from hamgr.daemon.store_keeper import StoreKeeper, create_store
 from hamgr.kube.connection import SERVICE_ACCOUNT
 from hamgr.kube.gateway import Kube
 from hamgr.kubestore.store import KubeStore
 from hamgr.nesting import load_json
+from hamgr.profile_switch import claim_store
 from hamgr.store.format import stamp_format
 from hamgr.store.store import Store
 

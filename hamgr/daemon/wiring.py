@@ -15,10 +15,7 @@ import structlog
 
 from hamgr import __version__
 from hamgr.alerts.sender import AlertSender
-from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.loop import Controller
-from hamgr.controller.nodes.lookout import Lookout
-from hamgr.controller.settings import ControllerSettings
+from hamgr.cluster.settings import ControllerSettings
 from hamgr.daemon.certificate_watch import CertificateWatch
 from hamgr.daemon.declaration import declare_executor
 from hamgr.daemon.drill import Crash, refuse_crash
@@ -49,16 +46,14 @@ from hamgr.daemon.settings import (
 )
 from hamgr.daemon.sources import Sources
 from hamgr.daemon.stores import find_account, keep_store, open_store, prepare_store
-from hamgr.executor.executor import ExecutorDeps
-from hamgr.executor.registry import Registry
-from hamgr.fencer.deps import FencerDeps, MachineFacts
-from hamgr.fencer.fencer import Fencer
-from hamgr.fencer.history import FENCES, EtcdRecords, records_of
-from hamgr.fencer.records import FenceRecord, Target
-from hamgr.fencer.topology import FencingConfig
-from hamgr.kube._deleted_nodes import dial_node
+from hamgr.fencing.fencer.deps import FencerDeps, MachineFacts
+from hamgr.fencing.fencer.fencer import Fencer
+from hamgr.fencing.fencer.history import FENCES, EtcdRecords, records_of
+from hamgr.fencing.fencer.records import FenceRecord, Target
+from hamgr.fencing.fencer.topology import FencingConfig
 from hamgr.kube.absent import no_kube
 from hamgr.kube.cache import Cache
+from hamgr.kube.deleted_nodes import dial_node
 from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Kubelets
@@ -67,7 +62,12 @@ from hamgr.kube.nodes import boot_id as reported_boot_id
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LEASE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import volume_of
-from hamgr.protection.catalog import Catalog, make_label_cache
+from hamgr.leader.deps import ControllerDeps
+from hamgr.leader.loop import Controller
+from hamgr.nodes.lookout import Lookout
+from hamgr.protect.workloads.catalog import Catalog, make_label_cache
+from hamgr.resources.executor.executor import ExecutorDeps
+from hamgr.resources.executor.registry import Registry
 from hamgr.store.cluster_names import list_local_endpoints
 from hamgr.store.drill import END_PROCESSES
 from hamgr.store.errors import StoreError

@@ -20,9 +20,9 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, POD, annotations_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
-from hamgr.protection.advice import advise
-from hamgr.protection.replacement import report_destinations
-from hamgr.protection.workloads import ANNOTATION_REPLICAS, Workload, parse_reference
+from hamgr.protect.workloads.advice import advise
+from hamgr.protect.workloads.replacement import report_destinations
+from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, Workload, parse_reference
 
 
 def read_candidate(kube: Kube, facts: Facts, order: CheckProtection) -> Workload:

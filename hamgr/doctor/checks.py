@@ -23,8 +23,8 @@ from hamgr.kube.install import advise_namespaces, advise_upgrade
 from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
-from hamgr.protection.advice import withhold_restart
-from hamgr.protection.replacement import report_destinations
+from hamgr.protect.workloads.advice import withhold_restart
+from hamgr.protect.workloads.replacement import report_destinations
 
 VOLUME_UNUSABLE = "volume-unusable"
 _QUORUM_OF = 3

@@ -22,8 +22,8 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import BUDGET, CSI_DRIVER, NODE, PV, Obj, name_of
 from hamgr.kube.rights import Right, find_missing, list_failover_rights
-from hamgr.protection.fenceability import Fenceability
-from hamgr.protection.workloads import Workload, list_placements
+from hamgr.protect.workloads.fenceability import Fenceability
+from hamgr.protect.workloads.workload import Workload, list_placements
 from hamgr.store.config import StoreConfig
 
 

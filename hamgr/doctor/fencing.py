@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator
 
 from hamgr.advice import choose_advice
 from hamgr.api.status import Finding
-from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.subject import Subject
-from hamgr.fencer import drivers, provable
-from hamgr.fencer.reasons import Reason
+from hamgr.fencing.fencer import drivers, provable
+from hamgr.fencing.fencer.reasons import Reason
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.pods import is_ready
+from hamgr.resources.fence_targets import claims, planned_claims
 
 
 def check_protected_fences(facts: Facts) -> Iterator[Finding]:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from hamgr.advice import choose_advice
 from hamgr.api.status import Finding, some_of
-from hamgr.cluster.light_profile import warn_about_sets
 from hamgr.doctor.facts import Facts
+from hamgr.resources.light_profile import warn_about_sets
 
 
 def check_detection(facts: Facts) -> Iterator[Finding]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hamgr.doctor.facts import DaemonFacts, Facts
-from hamgr.fencer.drivers import CLOUD_TIMEOUTS_S
+from hamgr.fencing.fencer.drivers import CLOUD_TIMEOUTS_S
 from hamgr.kube.attachers import NAMESPACE, is_attacher
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.nodes import ZONE

@@ -29,7 +29,7 @@ from hamgr.kube.quota import fits_quota
 from hamgr.kube.references import missing_reference
 from hamgr.kube.volumes import claims_of_set
 from hamgr.kube.webhooks import POLICY
-from hamgr.protection.workloads import Workload
+from hamgr.protect.workloads.workload import Workload
 
 NOT_REHEARSED, SECRETS_UNSEEN, UNSURE = "not-rehearsed", "secrets-unseen", "rehearsal-unsure"
 REFUSED = "admission-unsure"

@@ -40,8 +40,8 @@ from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PV, PVC, SERVICE, VOLU
 from hamgr.kube.platform_pods import KNOWN
 from hamgr.kube.unfit_nodes import UNFIT_LABELS
 from hamgr.kube.workloads import WORKLOAD_KINDS
-from hamgr.protection.catalog import Catalog
-from hamgr.protection.fenceability import make_judge
+from hamgr.protect.workloads.catalog import Catalog
+from hamgr.protect.workloads.fenceability import make_judge
 from hamgr.store.config import StoreConfig
 
 OLDEST_KUBERNETES = (1, 30)

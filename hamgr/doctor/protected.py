@@ -10,7 +10,7 @@ from hamgr.api.status import Finding
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.lenders import find_manager
 from hamgr.doctor.services import check_load_balancer
-from hamgr.fencer.obstacles import beside_claims
+from hamgr.fencing.fencer.obstacles import beside_claims
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -30,9 +30,9 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer, volumes_as_used
 from hamgr.kube.workloads import LABEL_PROTECT, format_id, is_adopted
-from hamgr.protection.advice import advise
-from hamgr.protection.catalog import Catalog
-from hamgr.protection.workloads import Workload, group_pods
+from hamgr.protect.workloads.advice import advise
+from hamgr.protect.workloads.catalog import Catalog
+from hamgr.protect.workloads.workload import Workload, group_pods
 
 MOST_WORKLOADS, MOST_NODES = 1000, 500
 

@@ -40,7 +40,7 @@ from hamgr.kube.volumes import delete_attachment, in_use, volume_of
 from hamgr.kube.webhooks import FrailWebhook, add_timeouts_s, list_frail_webhooks
 from hamgr.kubestore.leases import LABEL_STORE
 from hamgr.kubestore.store import name_secret
-from hamgr.protection.workloads import Workload
+from hamgr.protect.workloads.workload import Workload
 from hamgr.store.config import StoreConfig
 
 CODES = INCONCLUSIVE | {

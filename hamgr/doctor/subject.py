@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 from hamgr.cib.instances import base_of
 from hamgr.cluster.footprint import holdings_of
-from hamgr.cluster.isolation import promotes_on_proof
 from hamgr.cluster.pod_specs import Source, claims_used, pod_spec, source_of
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import ClusterFile
@@ -27,8 +26,9 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
 from hamgr.kube.takers import has_started
-from hamgr.protection.fenceability import Fenceability
-from hamgr.protection.workloads import Placement, Workload
+from hamgr.protect.workloads.fenceability import Fenceability
+from hamgr.protect.workloads.workload import Placement, Workload
+from hamgr.resources.isolated import promotes_on_proof
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from hamgr.api.requests import Candidate
 from hamgr.api.status import some_of
 from hamgr.cluster.profile_choice import ETCD, LIGHT
-from hamgr.fencer.drivers import STOPPABLE
+from hamgr.fencing.fencer.drivers import STOPPABLE
 from hamgr.kube import attachers
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.dns_pods import select_dns_pods

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from hamgr.api.status import MOVES_AWAY, PROMOTES_REPLICA, Finding, ZoneStatus, some_of
 from hamgr.cib.instances import base_of
-from hamgr.cluster.isolation import promotes_on_proof
 from hamgr.cluster.tree import values_of
 from hamgr.doctor.casualties import Quorum
 from hamgr.doctor.facts import Facts
@@ -16,6 +15,7 @@ from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.kube.affinity import why_not_for_volume
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import NODE, Obj, labels_of, name_of
+from hamgr.resources.isolated import promotes_on_proof
 
 _THREE_ZONES = "Spread etcd's members and hamgrd over three zones, and keep all of them running"
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import structlog
 
+from hamgr.cib.ocf import RUNS, Ocf
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.addresses import AddressLifetimes, has_lifetime
 from hamgr.execd.classes import lsb, ocf, systemd
@@ -19,13 +20,12 @@ from hamgr.execd.policy import find_refusal
 from hamgr.execd.process import Launcher, TimedOut
 from hamgr.execd.reload import choose_reload, list_restart_params
 from hamgr.execd.unmount import await_release
-from hamgr.executor.agent import CHECK_START
-from hamgr.executor.metadata import Metadata
-from hamgr.executor.ocf import RUNS, Ocf
-from hamgr.local.catalog import Catalog, NoMetadata
-from hamgr.local.protocol import DESCRIBING_TASKS, Call, Reply
-from hamgr.local.validation import check_parameters
 from hamgr.masking import MASK, is_secret_name
+from hamgr.nodes.executor_protocol import DESCRIBING_TASKS, Call, Reply
+from hamgr.resources.executor.agent import CHECK_START
+from hamgr.resources.executor.metadata import Metadata
+from hamgr.resources.local.catalog import Catalog, NoMetadata
+from hamgr.resources.local.validation import check_parameters
 
 _BASIC_TASKS = ("start", "stop", "monitor", CHECK_START)
 _OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from", "reload-agent")

@@ -19,9 +19,9 @@ from hamgr.cib.local_agents import ADDRESS_AGENT, MAX_OVERLAP
 from hamgr.clock import boottime
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import HISTORY, NODES, recorded
-from hamgr.local.catalog import SYSTEM_PATH
-from hamgr.local.protocol import Call
 from hamgr.nesting import load_json
+from hamgr.nodes.executor_protocol import Call
+from hamgr.resources.local.catalog import SYSTEM_PATH
 from hamgr.store.store import Store
 from hamgr.store.values import Snapshot
 

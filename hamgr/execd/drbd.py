@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
-from hamgr.local.catalog import SYSTEM_PATH
-from hamgr.local.protocol import Call
 from hamgr.nesting import load_xml_tree
+from hamgr.nodes.executor_protocol import Call
+from hamgr.resources.local.catalog import SYSTEM_PATH
 
 DRBD_AGENT = "ocf:linbit:drbd"
 _KERNEL_PATH = "/sbin:/usr/sbin:/bin:/usr/bin"  # of the handlers

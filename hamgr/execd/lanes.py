@@ -16,10 +16,10 @@ from pathlib import Path
 
 import structlog
 
+from hamgr.cib.ocf import Ocf
 from hamgr.execd.migrations import guard_migration
 from hamgr.execd.process import Cancelled, Launcher, lock_instance
-from hamgr.executor.ocf import Ocf
-from hamgr.local.protocol import REPLIES, Call, Reply, parse
+from hamgr.nodes.executor_protocol import REPLIES, Call, Reply, parse
 from hamgr.store.errors import LeaseLost, StoreError
 from hamgr.store.leadership import LEADER
 from hamgr.store.store import Leased, Store

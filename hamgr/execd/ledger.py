@@ -7,8 +7,8 @@ import threading
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from hamgr.local.protocol import Call, parse
 from hamgr.nesting import load_json
+from hamgr.nodes.executor_protocol import Call, parse
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,7 @@ from hamgr.daemon.selffence.client import GuardLine
 from hamgr.daemon.settings import DEFAULT_PATH, Settings, SettingsError, load_settings, read_boot_id, store_config
 from hamgr.execd.service import serve
 from hamgr.execd.shutdown import ShutdownRequest, await_empty_node
-from hamgr.local.protocol import DECLARED, EMPTIED, PRESENT
+from hamgr.nodes.executor_protocol import DECLARED, EMPTIED, PRESENT
 from hamgr.store.format import check_format
 from hamgr.store.store import Store
 

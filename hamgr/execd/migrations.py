@@ -14,7 +14,7 @@ from dataclasses import asdict
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.state import NODES, recorded
 from hamgr.execd.process import Cancelled
-from hamgr.local.protocol import DECLARED, MIGRATIONS, Call, Declaration, Migration, parse
+from hamgr.nodes.executor_protocol import DECLARED, MIGRATIONS, Call, Declaration, Migration, parse
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
 from hamgr.store.values import Snapshot

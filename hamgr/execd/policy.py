@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from hamgr.daemon.settings import AllowedAgent
-from hamgr.local.protocol import Call
+from hamgr.nodes.executor_protocol import Call
 
 _PLAIN_META = re.compile(r"[\w .:@+-]*", re.ASCII)
 

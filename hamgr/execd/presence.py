@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from hamgr.local.protocol import EMPTIED, PRESENT, RESTART_S, Presence
+from hamgr.nodes.executor_protocol import EMPTIED, PRESENT, RESTART_S, Presence
 from hamgr.store.errors import LeaseLost
 from hamgr.store.store import Leased, Store
 from hamgr.store.values import Json

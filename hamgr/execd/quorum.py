@@ -16,6 +16,8 @@ import structlog
 from hamgr.cib import booleans, history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, NodeState
+from hamgr.cib.ocf import Ocf
+from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.graph import TransitionGraph
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.tree import flatten, inherit_meta
@@ -25,10 +27,8 @@ from hamgr.execd.helpers.cluster import ClusterAccess
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.process import Launcher, lock_instance
 from hamgr.execd.shutdown import ShutdownRequest
-from hamgr.executor.ocf import Ocf
-from hamgr.local.protocol import REPROBE, Call, Reply, Update
-from hamgr.scheduler.engine import schedule
-from hamgr.scheduler.transition import GraphAction, Transition
+from hamgr.nodes.executor_protocol import REPROBE, Call, Reply, Update
+from hamgr.resources.scheduler.engine import schedule
 from hamgr.store.errors import StoreError
 
 _OPTION = "no-quorum-policy"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hamgr.executor.metadata import Metadata
+from hamgr.resources.executor.metadata import Metadata
 
 
 def list_restart_params(metadata: Metadata) -> str | None:

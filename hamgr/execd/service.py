@@ -24,8 +24,8 @@ from hamgr.execd.ledger import Ledger
 from hamgr.execd.presence import PresenceKeeper
 from hamgr.execd.quorum import QuorumPolicy
 from hamgr.execd.shutdown import ShutdownRequest
-from hamgr.local.catalog import Catalog
-from hamgr.local.protocol import CALLS, DECLARED, Presence
+from hamgr.nodes.executor_protocol import CALLS, DECLARED, Presence
+from hamgr.resources.local.catalog import Catalog
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
 from hamgr.store.values import difference

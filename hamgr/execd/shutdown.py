@@ -12,10 +12,10 @@ from hamgr.api.requests import AskRest
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.waiting import until_rest
-from hamgr.cluster.local_proofs import list_unstopped
 from hamgr.cluster.state import STATE, recorded
 from hamgr.execd.ledger import Ledger
-from hamgr.local.protocol import PRESENT, SHUTDOWN
+from hamgr.fencing.local_proofs import list_unstopped
+from hamgr.nodes.executor_protocol import PRESENT, SHUTDOWN
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
 

@@ -8,8 +8,8 @@ import re
 from pathlib import Path
 
 from hamgr.execd.process import Launcher, TimedOut
-from hamgr.local.catalog import SYSTEM_PATH
-from hamgr.local.protocol import Call
+from hamgr.nodes.executor_protocol import Call
+from hamgr.resources.local.catalog import SYSTEM_PATH
 
 
 def await_release(call: Call, launcher: Launcher) -> str:

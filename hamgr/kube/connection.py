@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from hamgr.kube._kubeconfig_fields import IMPERSONATION, list_impersonation_headers, translate_cluster, translate_user
 from hamgr.kube.errors import BadConfiguration, Unauthorized, Unavailable
+from hamgr.kube.kubeconfig_fields import IMPERSONATION, list_impersonation_headers, translate_cluster, translate_user
 
 if TYPE_CHECKING:
     from hamgr.kube.kubeconfig import Context

@@ -2,7 +2,7 @@
 
 The API server knows nothing of our leadership. So a request of the leader's is sent only while etcd itself says that we
 lead, and is given no more time than the leadership has left. What is sent all the same just before this process freezes
-carries preconditions, which the next leader makes void by its stamps (`hamgr.controller.stamping`).
+carries preconditions, which the next leader makes void by its stamps (`hamgr.leader.stamping`).
 """
 
 from __future__ import annotations

@@ -10,11 +10,11 @@ from hamgr.api.exits import Exit
 from hamgr.api.incident import Incident
 from hamgr.api.incidents import incidents
 from hamgr.api.status import Finding, StatusDoc
-from hamgr.cli._current_status import fetch
+from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.report import mask_for
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.status_view import as_status
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.eventlog import read_events
 from hamgr.store.revisions import Revision, history
 from hamgr.store.store import Store

@@ -14,7 +14,7 @@ from hamgr.clusterfile.alerts import AlertEntry
 from hamgr.clusterfile.fencing import Fencing
 from hamgr.clusterfile.load import load_yaml
 from hamgr.clusterfile.preset_reader import read_presets
-from hamgr.fencer.level_table import cluster_file_levels
+from hamgr.fencing.fencer.level_table import cluster_file_levels
 
 helm = pytest.importorskip("helm_python", reason="Helm's engine comes as a library for x86-64 alone")
 kubernetes_validate = pytest.importorskip("kubernetes_validate")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.records import Outcome
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]
 

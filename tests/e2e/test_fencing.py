@@ -7,7 +7,7 @@ from fixtures.live_cluster import stays
 
 from hamgr.api.incident import seconds
 from hamgr.cli.incident import read_incidents
-from hamgr.fencer.records import Outcome, Phase
+from hamgr.fencing.fencer.records import Outcome, Phase
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]
 

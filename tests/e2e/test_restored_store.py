@@ -17,8 +17,8 @@ from hamgr_sandbox.demo.writer import Writer, longest_outage
 from hamgr_sandbox.examples import REPLICATED
 
 from hamgr.api.incident import text_of
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.records import Outcome
 from hamgr.kube.objects import LABEL_ROLE, LEASE, instance_of, labels_of, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 

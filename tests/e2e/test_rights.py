@@ -9,7 +9,7 @@ import pytest
 import yaml
 from fixtures.live_cluster import CLUSTER, RIGHTS
 
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.records import Outcome
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 

@@ -20,7 +20,7 @@ from hamgr_sandbox import plane, processes
 
 from hamgr.api.status import CRITICAL
 from hamgr.daemon.host import SILENCE_S
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.records import Outcome
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready

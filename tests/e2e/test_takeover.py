@@ -4,7 +4,7 @@ import pytest
 from fixtures.leader_leases import wait_before_expiry
 from fixtures.long import long_but
 
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.records import Outcome
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]
 

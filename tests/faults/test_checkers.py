@@ -41,9 +41,9 @@ from hamgr_sandbox.campaign.evidence import has_released_all, on_record
 from hamgr_sandbox.campaign.onlooker import Stretch
 from hamgr_sandbox.campaign.schedule import Fault, Kind
 
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import FenceRecord, Outcome, Proof, StepTime, Target, Tried, VolumeRef
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import FenceRecord, Outcome, Proof, StepTime, Target, Tried, VolumeRef
+from hamgr.fencing.fencer.topology import LevelConfig
 
 CRASH = (Fault(Kind.NODE_CRASHED, 1.0, 3.0, "n1"),)
 FENCE = FenceRecord(

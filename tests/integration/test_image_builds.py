@@ -50,7 +50,7 @@ def checkout(tmp_path):
     for arguments in (["init"], ["add", "."], ["commit", "-m", "Build"]):
         run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", *arguments, cwd=tree)
     (tree / "hamgr/untracked.py").write_text(f"# {PRIVATE}\n")
-    (tree / "hamgr/_version.py").write_text('VERSION = "0.0.1"\n')
+    (tree / "hamgr/version.py").write_text('VERSION = "0.0.1"\n')
     return tree
 
 

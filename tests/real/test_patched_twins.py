@@ -33,9 +33,9 @@ from hamgr_sandbox.throttle import DiskSpeed, throttling
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import is_ready
-from hamgr.protection.advice import merge_changes
-from hamgr.protection.servers import count_restarts
-from hamgr.protection.write_probe import FILE, STALL_S
+from hamgr.protect.workloads.advice import merge_changes
+from hamgr.protect.workloads.servers import count_restarts
+from hamgr.protect.workloads.write_probe import FILE, STALL_S
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 

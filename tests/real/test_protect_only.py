@@ -15,7 +15,7 @@ from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.plain_workloads import KV_SERVER, make_deployment
 from hamgr_sandbox.real.tools import CHECKOUT
 
-from hamgr.fencer.observe import OWN_TAINT
+from hamgr.fencing.fencer.observe import OWN_TAINT
 from hamgr.kube.images import LABEL_PULLS_FOR, Pull, puller
 from hamgr.kube.objects import VOLUME_ATTACHMENT, name_of, uid_of
 from hamgr.kube.pods import node_of

@@ -22,7 +22,7 @@ from fixtures.story_databases import MARIADB_PORT, MariaDB, Postgres, make_postg
 
 from hamgr.api.incident import seconds
 from hamgr.kube.objects import NETWORK_POLICY, name_of, uid_of
-from hamgr.protection.write_probe import STALL_S
+from hamgr.protect.workloads.write_probe import STALL_S
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 

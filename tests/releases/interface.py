@@ -17,10 +17,18 @@ from hamgr.daemon import main as daemon
 from hamgr.daemon.settings import Settings
 
 AGENT_API = {
-    "hamgr.executor.agent": ("ActionContext", "ActionResult", "ActionTimeout", "Agent"),
-    "hamgr.executor.metadata": ("Action", "Capabilities", "Metadata", "Parameter"),
-    "hamgr.executor.ocf": ("Ocf",),
-    "hamgr.executor.sets": ("PROMOTED", "READS", "STATE", "UNPROMOTED", "Peer", "SharedRecord", "promotion_score"),
+    "hamgr.resources.executor.agent": ("ActionContext", "ActionResult", "ActionTimeout", "Agent"),
+    "hamgr.resources.executor.metadata": ("Action", "Capabilities", "Metadata", "Parameter"),
+    "hamgr.cib.ocf": ("Ocf",),
+    "hamgr.resources.executor.sets": (
+        "PROMOTED",
+        "READS",
+        "STATE",
+        "UNPROMOTED",
+        "Peer",
+        "SharedRecord",
+        "promotion_score",
+    ),
     "hamgr.kube.gateway": ("Kube",),
     "hamgr.kube.objects": ("NODE", "POD", "labels_of", "name_of"),
 }

@@ -15,9 +15,9 @@ from fixtures.leader_world import World
 
 from hamgr.cib import history
 from hamgr.masking import Mask, is_secret_name
-from hamgr.planner import codec
-from hamgr.planner.redaction import redact_snapshot
-from hamgr.planner.stages import plan
+from hamgr.resources.planner import codec
+from hamgr.resources.planner.redaction import redact_snapshot
+from hamgr.resources.planner.stages import plan
 
 
 def make_snapshots():

@@ -12,20 +12,20 @@ from fixtures.releases import ROOT, list_json_fields, unpack_release
 
 pytestmark = pytest.mark.extended(reason="parses three whole releases")
 
-_INDIRECT_BASE = ("hamgr.controller.upkeep.attachers.AttacherReplacement", "CLASS_REMOVED_BASE")  # it is still a Chore
+_INDIRECT_BASE = ("hamgr.protect.upkeep.attachers.AttacherReplacement", "CLASS_REMOVED_BASE")  # it is still a Chore
 ALLOWED = {
     "f2f09dcc": set(),
     "04ad3852": {
         _INDIRECT_BASE,
-        ("hamgr.controller.protection.pod_networks.PodNetworks.__init__", "PARAMETER_CHANGED_DEFAULT"),  # no port 9
+        ("hamgr.protect.sick.pod_networks.PodNetworks.__init__", "PARAMETER_CHANGED_DEFAULT"),  # no port 9
     },
     "cfd6f970": {
         _INDIRECT_BASE,
         ("hamgr.cib.model.Alert.__init__", "PARAMETER_CHANGED_DEFAULT"),  # an upgrade step of 0.5.0
-        ("hamgr.fencer.topology.LevelConfig.__init__", "PARAMETER_CHANGED_DEFAULT"),  # the same 60 s, by name
+        ("hamgr.fencing.fencer.topology.LevelConfig.__init__", "PARAMETER_CHANGED_DEFAULT"),  # the same 60 s, by name
         # The order of their fields cannot serve both releases, so that of 0.5.0 stays.
         ("hamgr.cluster.membership.NodeView.__init__", "PARAMETER_MOVED"),
-        ("hamgr.controller.parts.Parts.__init__", "PARAMETER_MOVED"),
+        ("hamgr.leader.parts.Parts.__init__", "PARAMETER_MOVED"),
     },
 }
 PRINT_ROUTES = """

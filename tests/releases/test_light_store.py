@@ -13,7 +13,7 @@ from hamgr.cli.connection import Target
 from hamgr.cli.group import run
 from hamgr.cli.live import read_live
 from hamgr.cluster.state import recorded
-from hamgr.fencer.history import records_of
+from hamgr.fencing.fencer.history import records_of
 
 RECORDINGS = sorted(Path(__file__).parent.glob("*/light.json"))
 

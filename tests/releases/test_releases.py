@@ -14,7 +14,7 @@ from hamgr.cli.live import read_live
 from hamgr.cli.main import main as hamgr
 from hamgr.cluster.state import recorded
 from hamgr.daemon.metrics import cluster_metrics
-from hamgr.fencer.history import records_of
+from hamgr.fencing.fencer.history import records_of
 from hamgr.store.config import StoreConfig
 from hamgr.store.format import CURRENT_FORMAT
 from hamgr.store.store import Store

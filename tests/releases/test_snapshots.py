@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from hamgr.cli import simulate
-from hamgr.planner import codec
-from hamgr.planner.snapshot import Activity, Snapshot
-from hamgr.planner.stages import plan
+from hamgr.resources.planner import codec
+from hamgr.resources.planner.snapshot import Activity, Snapshot
+from hamgr.resources.planner.stages import plan
 
 HERE = Path(__file__).parent
 RECORDED = {

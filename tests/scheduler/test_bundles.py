@@ -18,13 +18,13 @@ import pytest
 from fixtures.simulated import answer
 from scheduler.differential.judges import ask_hamgr, ask_oracle, oracle_installed
 
+from hamgr.cib.transition import SummaryLine
 from hamgr.cib.xml.document import load_xml
 from hamgr.cli.render import simulate
 from hamgr.cli.simulate import main
-from hamgr.scheduler import schedule
-from hamgr.scheduler.transition import SummaryLine
-from hamgr.scheduler.unpack import status
-from hamgr.scheduler.unpack.container_options import addresses, container_params
+from hamgr.resources.scheduler import schedule
+from hamgr.resources.scheduler.unpack import status
+from hamgr.resources.scheduler.unpack.container_options import addresses, container_params
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 KEY = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from hamgr.cib import history
 from hamgr.cib.model import Agent, Cib, Node, NodeState, NvSet, Op, Primitive
-from hamgr.scheduler import schedule
+from hamgr.resources.scheduler import schedule
 
 AGENT = Agent("ocf", "Dummy", "pacemaker")
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

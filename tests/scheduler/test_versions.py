@@ -11,7 +11,7 @@ from scheduler.cibs import Case, clone, fence_device, primitive, xml
 from hamgr.cib.versions import LATEST, NATIVE, VERSIONS
 from hamgr.cib.xml.document import load_xml
 from hamgr.cli.simulate import main
-from hamgr.scheduler import schedule
+from hamgr.resources.scheduler import schedule
 
 NOW = 1_700_000_000
 A = primitive("A")

@@ -9,7 +9,7 @@ from math import inf
 
 from fixtures.protected_campaign.actions import RIVAL
 
-from hamgr.fencer.reasons import SICK_NODE
+from hamgr.fencing.fencer.reasons import SICK_NODE
 from hamgr.kube.nodes import FENCED, SICK, condition, has_taint
 from hamgr.kube.objects import (
     ANNOTATION_MOVED,

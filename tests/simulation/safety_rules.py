@@ -35,24 +35,23 @@ def _rule(text, *changes, **judge):
     return Rule(text, tuple(Change(f"hamgr/{file}.py", old, new) for file, old, new in changes), **judge)
 
 
-_MACHINE = "fencer/machine"
-_GUARD = "controller/fencing/guard"
-_PROTECTION = "controller/protection"
-_FENCER_TESTS = "integration/fencer/test_protected.py"
-_MOVE_TESTS = "integration/fencer/test_disk_moves.py"
-_MACHINE_TESTS = "unit/fencer/test_machine.py"
-_SICK_TESTS = "unit/controller/test_sick_node_recovery.py"
+_MACHINE = "fencing/fencer/machine"
+_GUARD = "fencing/guard"
+_FENCER_TESTS = "integration/fencing/test_protected.py"
+_MOVE_TESTS = "integration/fencing/test_disk_moves.py"
+_MACHINE_TESTS = "unit/fencing/test_machine.py"
+_SICK_TESTS = "unit/protect/test_sick_node_recovery.py"
 
 _BEGINNINGS = {
     "wait": _rule(
         "A silent node gets as long to return as its disk takes to move.",
-        ("planner/fence_cost", "min(move_s, _LONGEST_S)", "0"),
+        ("nodes/fence_cost", "min(move_s, _LONGEST_S)", "0"),
         scenario="earlier/short-cut-moves-server",
         audit="working-server-stopped",
     ),
     "closed-port": _rule(
         "A kubelet whose port was always closed to hamgr does not count as silent.",
-        ("controller/nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
+        ("nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
         scenario="earlier/closed-kubelet-port-fences-healthy",
         audit="needless-restart",
     ),
@@ -70,7 +69,7 @@ _BEGINNINGS = {
     ),
     "most-nodes": _rule(
         "No fence begins while most nodes are lost.",
-        ("fencer/guard", "view.bad * 2 > view.total", "view.bad > view.total"),
+        ("fencing/fencer/guard", "view.bad * 2 > view.total", "view.bad > view.total"),
         scenario="guards/most-nodes-lost",
         audit="acts-without-most-nodes",
     ),
@@ -82,43 +81,43 @@ _BEGINNINGS = {
     ),
     "kubelet-gets-a-turn": _rule(
         "The kubelet of a node that has just returned does not count as failed.",
-        ("controller/nodes/observations", "self._rejoined_at[node] = self._clock()", "pass"),
+        ("nodes/observations", "self._rejoined_at[node] = self._clock()", "pass"),
         scenario="found/node-turns-unknown-as-it-returns",
         audit="working-server-stopped",
     ),
     "stale-view": _rule(
         "No fence begins on a stale view of the store or of Kubernetes.",
-        ("fencer/guard", "if api_staleness_s > limits.api_s:", "if False:"),
-        test="unit/fencer/test_guard.py::test_what_holds_it_back",
+        ("fencing/fencer/guard", "if api_staleness_s > limits.api_s:", "if False:"),
+        test="unit/fencing/test_guard.py::test_what_holds_it_back",
     ),
     "max-fences": _rule(
         "No more than `max-fences` nodes are fenced within its interval.",
-        ("fencer/guard", "len(others) < limits.max_fences", "len(others) <= limits.max_fences"),
-        test="unit/fencer/test_guard.py::test_what_holds_it_back",
+        ("fencing/fencer/guard", "len(others) < limits.max_fences", "len(others) <= limits.max_fences"),
+        test="unit/fencing/test_guard.py::test_what_holds_it_back",
     ),
     "doomed-disk": _rule(
         "No fence begins that would destroy a disk.",
         (_GUARD, "if doomed := self._doomed(node):", "if doomed := '':"),
-        test="unit/controller/test_fence_guard.py::test_a_fence_that_a_disk_would_not_survive_is_held",
+        test="unit/fencing/test_fence_guard.py::test_a_fence_that_a_disk_would_not_survive_is_held",
     ),
     "fencing-disabled": _rule(
         "Nothing is deleted or detached with `fencing-enabled: false`.",
-        (f"{_PROTECTION}/_permission", "if not parts.cluster.options().fencing:", "if False:"),
-        test="unit/controller/test_diskless_pods.py::test_no_pod_leaves_a_dead_node_while_fencing_is_disabled",
+        ("protect/failover/permission", "if not self._cluster.options().fencing:", "if False:"),
+        test="unit/protect/test_diskless_pods.py::test_no_pod_leaves_a_dead_node_while_fencing_is_disabled",
     ),
     "report-only": _rule(
         "A workload that is only to be reported does not leave a live node.",
-        (f"{_PROTECTION}/moves", "explain_report_only(each, options)", "''"),
+        ("protect/sick/moves", "explain_report_only(each, options)", "''"),
         test=f"{_SICK_TESTS}::test_a_server_that_hamgr_has_never_reached_is_not_called_down_while_its_move_is_held",
     ),
     "wide-fault": _rule(
         "A workload does not leave a live node for a fault that most nodes have.",
-        (f"{_PROTECTION}/moves", "2 * len(struck) > len(nodes)", "False"),
+        ("protect/sick/moves", "2 * len(struck) > len(nodes)", "False"),
         test=f"{_SICK_TESTS}::test_a_fault_that_no_move_would_cure_is_only_reported",
     ),
     "move-limit": _rule(
         "A workload leaves live nodes at most three times an hour.",
-        (f"{_PROTECTION}/moves", "if len(times) >= MOST_MOVES:", "if False:"),
+        ("protect/sick/moves", "if len(times) >= MOST_MOVES:", "if False:"),
         test=f"{_SICK_TESTS}::test_moves_back_off_and_end_at_their_limit_whoever_leads",
     ),
 }
@@ -126,31 +125,31 @@ _BEGINNINGS = {
 _DELETIONS = {
     "deposed": _rule(
         "A deposed leader sends no request.",
-        ("fencer/runner", "if not self._around.records.still_ours():", "if False:"),
-        ("fencer/runner", "if self._around.stopping.is_set():", "if False:"),
+        ("fencing/fencer/runner", "if not self._around.records.still_ours():", "if False:"),
+        ("fencing/fencer/runner", "if self._around.stopping.is_set():", "if False:"),
         ("daemon/wiring", "sight.kube.behind(gate)", "sight.kube"),
         scenario="guards/frozen-leader-wakes",
         audit="deposed-leader-acts",
     ),
     "preconditions": _rule(
         "A late deletion leaves a pod alone that has changed since it was seen.",
-        ("fencer/effects", "resource_version=seen.pods[pod.uid].revision, ", ""),
-        test="integration/fencer/test_late_effects.py::test_effects_on_objects_that_the_next_leader_has_stamped",
+        ("fencing/fencer/effects", "resource_version=seen.pods[pod.uid].revision, ", ""),
+        test="integration/fencing/test_late_effects.py::test_effects_on_objects_that_the_next_leader_has_stamped",
     ),
     "outdated-fence": _rule(
         "An inherited fence ends if its node has rejoined.",
-        ("fencer/runner", "self._may_be_outdated = bool(record.executed_by)", "self._may_be_outdated = False"),
+        ("fencing/fencer/runner", "self._may_be_outdated = bool(record.executed_by)", "self._may_be_outdated = False"),
         test=f"{_FENCER_TESTS}::test_a_fence_from_a_restored_store_leaves_the_pod_of_a_node_that_has_rejoined",
     ),
     "record-first": _rule(
         "A fence is stored with its pods and disks before it touches them.",
-        ("fencer/runner", "clear()\n        self._save()", "clear()\n        if record.proofs: self._save()"),
+        ("fencing/fencer/runner", "clear()\n        self._save()", "clear()\n        if record.proofs: self._save()"),
         scenario="guards/detach-hangs",
         audit="act-unrecorded",
     ),
     "last-look": _rule(
         "A pod stays if its kubelet answers just before the deletion.",
-        ("fencer/runner", "and self._around.kubelet_answers(node):", "and False:"),
+        ("fencing/fencer/runner", "and self._around.kubelet_answers(node):", "and False:"),
         (_MACHINE, "is_back = seen.kubelet_lives and", "is_back = False and"),
         scenario="found/no-last-look-at-a-deleted-node",
         audit="working-server-stopped",
@@ -163,25 +162,29 @@ _DELETIONS = {
     ),
     "contested-again": _rule(
         "The pods that want a disk are counted again before each deletion and detach.",
-        ("fencer/handover", "return Skip((contested[0],), contested[1]) if contested else step", "return step"),
+        ("fencing/fencer/handover", "return Skip((contested[0],), contested[1]) if contested else step", "return step"),
         scenario="guards/second-pod-during-the-fence",
         audit="frees-contested-disk",
     ),
     "no-spare": _rule(
         "Without a node for its replacement, a pod stays until its own node is NotReady.",
-        ("fencer/protected", "if workload.wait and is_node_ready else None", "if False else None"),
+        ("fencing/fencer/protected", "if workload.wait and is_node_ready else None", "if False else None"),
         scenario="guards/no-spare-node",
         audit="acts-without-spare",
     ),
     "cannot-start": _rule(
         "A pod stays if its replacement cannot start.",
-        ("fencer/protected", "if workload.keep:", "if False:"),
+        ("fencing/fencer/protected", "if workload.keep:", "if False:"),
         test=f"{_FENCER_TESTS}::test_a_pod_whose_replacement_cannot_start_is_kept_unless_an_operator_insists",
     ),
     "foreign-pod": _rule(
         "A pod of another owner is never deleted.",
-        ("fencer/protected", 'controller_of(pod).get("uid") not in workload.owners and', "False and"),
-        ("protection/fenceability", "pod=name_of(pod))) for pod in foreign)", "pod=name_of(pod))) for pod in ())"),
+        ("fencing/fencer/protected", 'controller_of(pod).get("uid") not in workload.owners and', "False and"),
+        (
+            "protect/workloads/fenceability",
+            "pod=name_of(pod))) for pod in foreign)",
+            "pod=name_of(pod))) for pod in ())",
+        ),
         scenario="guards/backup-beside-the-server",
         audit="unprotected-touched",
     ),
@@ -192,26 +195,26 @@ _DELETIONS = {
     ),
     "grace": _rule(
         "A pod that leaves a live node gets its whole grace period.",
-        ("fencer/effects", "max(pods.grace_of(", "min(pods.grace_of("),
+        ("fencing/fencer/effects", "max(pods.grace_of(", "min(pods.grace_of("),
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="unclean-stop",
     ),
     "force-after-grace": _rule(
         "On a live node, force comes only after the grace period.",
-        (f"{_PROTECTION}/moves", "max(map(grace_of, running)) + KILL_MARGIN_S", "1"),
-        ("fencer/grace", "if pods.is_in_grace(pod, now):", "if False:"),
+        ("protect/sick/moves", "max(map(grace_of, running)) + KILL_MARGIN_S", "1"),
+        ("fencing/fencer/grace", "if pods.is_in_grace(pod, now):", "if False:"),
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="unclean-stop",
     ),
     "diskless-wait": _rule(
         "A pod without a disk stays until its node has been silent for ten seconds.",
-        (f"{_PROTECTION}/diskless", "SILENCE_S = 10.0", "SILENCE_S = 2.0"),
+        ("protect/failover/diskless", "SILENCE_S = 10.0", "SILENCE_S = 2.0"),
         scenario="guards/application-on-a-cut-off-node",
         audit="working-server-stopped",
     ),
     "diskless-maintenance": _rule(
         "A pod without a disk stays in a maintenance that began after the fence of its node.",
-        (f"{_PROTECTION}/diskless", "placement, self._find_maintenance(node))", "placement, None)"),
+        ("protect/failover/diskless", "placement, self._find_maintenance(node))", "placement, None)"),
         scenario="guards/maintenance-after-the-fence",
         audit="acts-in-maintenance",
     ),
@@ -232,19 +235,19 @@ _DETACHES = {
     ),
     "every-disk": _rule(
         "A fence takes every disk of a workload.",
-        ("fencer/protected", "for claim in each.disks]", "for claim in each.disks[:1]]"),
+        ("fencing/fencer/protected", "for claim in each.disks]", "for claim in each.disks[:1]]"),
         scenario="guards/two-disks",
         audit="false-proof",
     ),
     "stop-proof": _rule(
         "A stop is proved only when the kubelet has reported the end of the containers.",
-        ("fencer/runner", "if pod.uid in raw or (", "if seen[pod.uid].terminating or pod.uid in raw or ("),
+        ("fencing/fencer/runner", "if pod.uid in raw or (", "if seen[pod.uid].terminating or pod.uid in raw or ("),
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="false-proof",
     ),
     "release-after-proof": _rule(
         "A disk leaves volumesInUse only after its proof.",
-        ("fencer/levels/volume", "DETACH, Phase.PROVED, Phase.RELEASE", "RELEASE, Phase.DETACH, Phase.PROVED"),
+        ("fencing/fencer/levels/volume", "DETACH, Phase.PROVED, Phase.RELEASE", "RELEASE, Phase.DETACH, Phase.PROVED"),
         scenario="guards/application-on-a-cut-off-node",
         audit="out-of-order",
     ),
@@ -255,7 +258,7 @@ _DETACHES = {
     ),
     "trusted-driver": _rule(
         "A disk is not detached if its driver's word proves nothing.",
-        ("fencer/protected", "if workload.unprovable:", "if False:"),
+        ("fencing/fencer/protected", "if workload.unprovable:", "if False:"),
         test=f"{_FENCER_TESTS}::test_an_unprovable_disk_needs_a_node_that_is_off",
     ),
     "same-machine": _rule(
@@ -270,12 +273,12 @@ _DETACHES = {
     ),
     "attach-when-free": _rule(
         "hamgr attaches a disk only while no other node has it.",
-        (f"{_PROTECTION}/disk_mover", "not volumes.attachments_among(listed, each.volume)", "True"),
+        ("protect/failover/disk_mover", "not volumes.attachments_among(listed, each.volume)", "True"),
         test=f"{_MOVE_TESTS}::test_a_stale_cache_does_not_get_a_disk_attached",
     ),
     "take-back-unused": _rule(
         "hamgr takes back an attachment of its own only if nothing uses it.",
-        (f"{_PROTECTION}/disk_mover", "if volume.unique_name not in volumes.in_use(node):", "if True:"),
+        ("protect/failover/disk_mover", "if volume.unique_name not in volumes.in_use(node):", "if True:"),
         test=f"{_MOVE_TESTS}::test_an_attachment_is_taken_back_only_if_nothing_uses_it",
     ),
 }
@@ -289,30 +292,30 @@ _TAINTS = {
     ),
     "taint-until-unmount": _rule(
         "The taint stays until the node has reported the unmount.",
-        (f"{_PROTECTION}/taints", " and not self.find_stale_mount(node)]", "]"),
+        ("protect/failover/taints", " and not self.find_stale_mount(node)]", "]"),
         scenario="guards/dead-mount",
         audit="early-untaint",
     ),
     "taint-until-back": _rule(
         "The taint stays until the node is back.",
-        (f"{_PROTECTION}/taints", " and self._is_up(node)]", "]"),
+        ("protect/failover/taints", " and self._is_up(node)]", "]"),
         scenario="guards/node-without-disks-crashes",
         audit="early-untaint",
     ),
     "back-when-heard": _rule(
         "A fenced node counts as back only after a sign of life.",
-        ("controller/nodes/observations", "and node in self.list_presumed_members()", "and False"),
+        ("nodes/observations", "and node in self.list_presumed_members()", "and False"),
         scenario="found/new-daemon-finds-the-key-of-a-crashed-node",
         audit="early-untaint",
     ),
     "taint-until-disk-leaves": _rule(
         "A sick node stays tainted until the disk has left it.",
-        (f"{_PROTECTION}/taints", "left = self._list_left(records) if up else {}", "left = {}"),
+        ("protect/failover/taints", "left = self._list_left(records) if up else {}", "left = {}"),
         test=f"{_MOVE_TESTS}::test_a_sick_node_stays_closed_until_the_disk_has_left_unless_no_other_node_takes_the_pod",
     ),
     "taint-new-node": _rule(
         "A fenced node that registers again is tainted again.",
-        ("fencer/unfence", "if not has_taint(node, FENCED):", "if False:"),
+        ("fencing/fencer/unfence", "if not has_taint(node, FENCED):", "if False:"),
         test=f"{_FENCER_TESTS}::test_a_node_that_registers_again_is_tainted_and_asked_for_its_mounts_once",
     ),
     "out-of-service-not-ready": _rule(
@@ -322,7 +325,7 @@ _TAINTS = {
     ),
     "out-of-service-contested": _rule(
         "The taint out-of-service is withheld while two pods want any disk of the node.",
-        ("fencer/handover", "return _check_out_of_service(kube, record) or step", "return step"),
+        ("fencing/fencer/handover", "return _check_out_of_service(kube, record) or step", "return step"),
         test=f"{_FENCER_TESTS}::test_out_of_service_is_withheld_for_the_disk_of_an_unprotected_workload_too",
     ),
 }
@@ -330,55 +333,55 @@ _TAINTS = {
 _PROMISES = {
     "unproved-end": _rule(
         "The data count as intact only if the end of every earlier pod is proved.",
-        (f"{_PROTECTION}/_writers", "if writer.ended_at is None and not any(", "if False and not any("),
+        ("protect/reports/writers", "if writer.ended_at is None and not any(", "if False and not any("),
         scenario="found/server-restarts-beside-a-deleted-pod",
         audit="false-intact",
     ),
     "lasting-doubt": _rule(
         "The doubt about a pod that was deleted by force outlasts the outage.",
-        (f"{_PROTECTION}/_ledgers", "if writer.ended_at is not None or writer.is_fenced:", "if True:"),
+        ("protect/reports/ledgers", "if writer.ended_at is not None or writer.is_fenced:", "if True:"),
         scenario="found/server-restarts-beside-a-deleted-pod",
         audit="false-intact",
     ),
     "late-fence": _rule(
         "A fence does not vouch for a pod whose replacement may already have run beside it.",
-        (f"{_PROTECTION}/_writers", "if not replacements:", "if True:"),
+        ("protect/reports/writers", "if not replacements:", "if True:"),
         scenario="guards/crash-beside-a-deleted-pod",
         audit="false-intact",
     ),
     "overlap-recorded": _rule(
         "Two servers on one disk are recorded, also without an outage.",
-        (f"{_PROTECTION}/overlaps", "if len(workload.pods) < 2 or", "if True or"),
-        (f"{_PROTECTION}/_ledgers", "self._record_past_overlap(workload, claim, ledger, writer)", "pass"),
+        ("protect/watch/overlaps", "if len(workload.pods) < 2 or", "if True or"),
+        ("protect/reports/ledgers", "self._record_past_overlap(workload, claim, ledger, writer)", "pass"),
         scenario="guards/two-servers-without-an-outage",
         audit="overlap-unreported",
     ),
     "overlap-by-times": _rule(
         "A pod that started before its predecessor had ended counts as an overlap.",
-        (f"{_PROTECTION}/_writers", "if shared_s > 0:", "if False:"),
-        test="unit/controller/test_ledgers.py::test_the_order_of_an_end_and_the_next_start_decides_the_verdict",
+        ("protect/reports/writers", "if shared_s > 0:", "if False:"),
+        test="unit/protect/test_ledgers.py::test_the_order_of_an_end_and_the_next_start_decides_the_verdict",
     ),
     "seen-down": _rule(
         'An "or more" covers the time in which the workload was seen down.',
-        (f"{_PROTECTION}/_spans", "if has_start_bound and", "if False and"),
-        (f"{_PROTECTION}/_spans", "certain.by, down_until)", "certain.by, certain.since + 2)"),
+        ("protect/reports/spans", "if has_start_bound and", "if False and"),
+        ("protect/reports/spans", "certain.by, down_until)", "certain.by, certain.since + 2)"),
         scenario="found/node-returns-after-a-held-failover",
         audit="outage-shrunk",
     ),
     "unsynced-commits": _rule(
         "No incident vouches for a server that does not sync its commits.",
-        ("api/_incident_data", "    if not unsynced and not diskless:\n", "    if not diskless:\n"),
-        test="unit/protection/test_commit_sync.py::"
+        ("api/incident_data", "    if not unsynced and not diskless:\n", "    if not diskless:\n"),
+        test="unit/protect/test_commit_sync.py::"
         "test_the_incident_says_that_rows_may_be_lost_even_if_the_setting_is_corrected_meanwhile",
     ),
     "data-outside-claim": _rule(
         "No incident vouches for a database outside its claim.",
-        (f"{_PROTECTION}/outages", "verdicts.append(DataVerdict.OUTSIDE_CLAIM)", "pass"),
-        test="unit/controller/test_ledgers.py::test_no_incident_vouches_for_a_database_outside_its_claim",
+        ("protect/reports/outages", "verdicts.append(DataVerdict.OUTSIDE_CLAIM)", "pass"),
+        test="unit/protect/test_ledgers.py::test_no_incident_vouches_for_a_database_outside_its_claim",
     ),
     "word-is-no-proof": _rule(
         "An operator's word that a node is off does not make the data certain.",
-        ("api/_incident_data", 'if fence.level == "manual" and is_certain:', "if False:"),
+        ("api/incident_data", 'if fence.level == "manual" and is_certain:', "if False:"),
         test="unit/api/test_incidents.py::test_an_operators_word_that_the_node_was_off_is_no_proof",
     ),
 }

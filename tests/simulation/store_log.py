@@ -4,8 +4,8 @@ import base64
 import json
 import time
 
-from hamgr.fencer.history import FENCES
-from hamgr.fencer.record_json import read_record
+from hamgr.fencing.fencer.history import FENCES
+from hamgr.fencing.fencer.record_json import read_record
 from hamgr.kubestore.rows import unpack
 from hamgr.kubestore.store import FIELD
 from simulation.model.network import find_caller

@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from typing import ClassVar
 
 from hamgr.agent import ActionContext, ActionResult, Agent, Ocf
-from hamgr.executor.agent import PREVIEW
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
@@ -34,6 +33,7 @@ from hamgr.kube.pods import (
     judge_pod,
 )
 from hamgr.kube.volumes import claims_of, with_own_claim
+from hamgr.resources.executor.agent import PREVIEW
 from hamgr_agents.fit import needs_scheduler
 from hamgr_agents.monitoring import Answer, Patience
 from hamgr_agents.next_start import NextStart

@@ -6,12 +6,12 @@ import socket
 from abc import abstractmethod
 from dataclasses import replace
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import RUNS, Ocf
-from hamgr.executor.sets import AILING, UNPROBED, UNREACHABLE
+from hamgr.cib.ocf import RUNS, Ocf
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.objects import ANNOTATION_PARKED, POD, Obj, annotations_of, is_terminating, name_of, pod_name
 from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod, unready_run
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import AILING, UNPROBED, UNREACHABLE
 from hamgr_agents.departure import why_it_may_write
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.observation import look_up

@@ -8,8 +8,6 @@ from dataclasses import replace
 from typing import Any
 
 from hamgr.agent import ActionContext, ActionResult, ActionTimeout, Ocf
-from hamgr.executor.agent import PLANNED_STOP, STILL_CONFIGURED
-from hamgr.executor.sets import MISCONFIGURED, UNSTARTABLE
 from hamgr.kube.affinity import why_not_for_pod
 from hamgr.kube.downgrades import explain_hold, find_downgrades
 from hamgr.kube.errors import Conflict, KubeError
@@ -29,6 +27,8 @@ from hamgr.kube.parked import GRACE_S
 from hamgr.kube.pods import PodState, delete_gracefully, is_ours, is_parked, is_ready, judge_pod, of_resource
 from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
+from hamgr.resources.executor.agent import PLANNED_STOP, STILL_CONFIGURED
+from hamgr.resources.executor.sets import MISCONFIGURED, UNSTARTABLE
 from hamgr_agents.admission import find_refusal
 from hamgr_agents.fit import explain_misfit, find_other_nodes
 from hamgr_agents.observation import access

@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     LABEL_NODE,
@@ -33,6 +32,7 @@ from hamgr.kube.pods import (
     is_stopped,
     is_unbound,
 )
+from hamgr.resources.executor.agent import ActionContext, ActionResult
 from hamgr_agents.departure import why_not_departed
 from hamgr_agents.observation import Due, access, clearing, may_be_late, no_kubelet, settle
 from hamgr_agents.pod_template import ANNOTATION_TEMPLATE, TemplateError

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from hamgr.executor.sets import RESTORED
+from hamgr.resources.executor.sets import RESTORED
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.recovery import loss_order
@@ -19,7 +19,7 @@ from hamgr_agents.replication.view import Seen, look
 from hamgr_agents.sql import Admit, Login, Session
 
 if TYPE_CHECKING:
-    from hamgr.executor.sets import SharedRecord
+    from hamgr.resources.executor.sets import SharedRecord
 
 T = TypeVar("T")
 _OTHERS_S = 1.0  # for an answer of another instance: writes may wait meanwhile, or a replica has to part from it

@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from hamgr.executor.ended_sessions import EndedSessions
-from hamgr.executor.old_primary import name_failover
-from hamgr.executor.sets import CANNOT_INITIALIZE, ENDED_SESSIONS
-from hamgr.executor.succession import has_succeeded
+from hamgr.resources.executor.ended_sessions import EndedSessions
+from hamgr.resources.executor.old_primary import name_failover
+from hamgr.resources.executor.sets import CANNOT_INITIALIZE, ENDED_SESSIONS
+from hamgr.resources.executor.succession import has_succeeded
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
-from hamgr.executor.sets import RECORD_LOST, RESTORED
+from hamgr.resources.executor.sets import RECORD_LOST, RESTORED
 from hamgr_agents.replication.gtid import Position, Writers, is_mark, position, writers
 from hamgr_agents.replication.settings import server_id
 

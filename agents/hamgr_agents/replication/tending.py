@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from math import inf
 
-from hamgr.executor.replicas import ReplicaState
+from hamgr.resources.executor.replicas import ReplicaState
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
 from hamgr_agents.replication.continuity import (

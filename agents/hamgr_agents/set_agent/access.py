@@ -7,8 +7,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from math import inf
 
-from hamgr.executor.agent import PREVIEW, ActionContext
-from hamgr.executor.sets import STOPPED
 from hamgr.kube.claim_marks import Marks, list_marked_primaries, read_marks
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
@@ -24,6 +22,8 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import address_of, has_ended
 from hamgr.kube.volumes import UnusableVolume, claims_of
+from hamgr.resources.executor.agent import PREVIEW, ActionContext
+from hamgr.resources.executor.sets import STOPPED
 from hamgr_agents.audit import format_tables, list_fragile_tables
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.replicas import ReplicaState, ReplicaStatus
-from hamgr.executor.sets import READS, UNTENDED, WRITES, promotion_score
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
+from hamgr.resources.executor.sets import READS, UNTENDED, WRITES, promotion_score
 
 SCORE_HEIR, SCORE_MASTER, SCORE_FIRST, SCORE_BEHIND, SCORE_NEVER = 2000, 1000, 10, 1, "-INFINITY"
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from math import inf
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import PVC, SERVICE, name_of, namespace_of, uid_of
 from hamgr.kube.replica_exposure import explain_exposure
+from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.audit import Findings, audit_failover_settings, audit_replication_settings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import access

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from math import inf
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.old_primary import OldPrimary, name_failover
-from hamgr.executor.sets import SAVED
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import Obj, name_of, uid_of
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.old_primary import OldPrimary, name_failover
+from hamgr.resources.executor.sets import SAVED
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.instance_pod import DONOR, EXPORT
 from hamgr_agents.replication.ledger import Entry, entry_for

@@ -6,9 +6,11 @@ import time
 from collections.abc import Mapping
 from dataclasses import replace
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import RUNS, Ocf
-from hamgr.executor.sets import (
+from hamgr.cib.ocf import RUNS, Ocf
+from hamgr.kube.errors import Barred, KubeError, Unavailable
+from hamgr.kube.pods import Judgment, PodState, node_of
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import (
     AILING,
     ALONE,
     DAMAGED,
@@ -28,8 +30,6 @@ from hamgr.executor.sets import (
     UNWATCHED,
     promotion_score,
 )
-from hamgr.kube.errors import Barred, KubeError, Unavailable
-from hamgr.kube.pods import Judgment, PodState, node_of
 from hamgr_agents.audit import Findings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.monitoring import ailing

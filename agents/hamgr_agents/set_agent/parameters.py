@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.metadata import Parameter
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.metadata import Parameter
 from hamgr_agents.replication.settings import replica_account
 
 SET_PARAMETERS = (

@@ -7,11 +7,20 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from hamgr.cib.instances import RELUCTANT, number_of
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ended_sessions import EndedSessions
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import FIT, PRIMARY, PROMOTED, READS, SUCCESSOR, UNFENCED, WAITS_FOR_ROUTING, promotion_score
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.ended_sessions import EndedSessions
+from hamgr.resources.executor.sets import (
+    FIT,
+    PRIMARY,
+    PROMOTED,
+    READS,
+    SUCCESSOR,
+    UNFENCED,
+    WAITS_FOR_ROUTING,
+    promotion_score,
+)
 from hamgr_agents.observation import access, waiting
 from hamgr_agents.replication.group import Away, Group, NoPod
 from hamgr_agents.replication.isolation import isolate_master

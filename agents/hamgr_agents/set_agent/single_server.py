@@ -7,13 +7,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import LABEL_INSTANCE, POD, Obj, labels_of, listed_in, name_of
 from hamgr.kube.pods import is_ready
 from hamgr.kube.server_container import list_writing_containers
 from hamgr.kube.volumes import users_of_claim
+from hamgr.resources.executor.agent import ActionContext, ActionResult
 from hamgr_agents.audit import audit_tables
 from hamgr_agents.durability import volume_at
 from hamgr_agents.mariadb import PASSWORD_VARIABLES

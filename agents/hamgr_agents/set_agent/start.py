@@ -6,15 +6,15 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from hamgr.cib.instances import RELUCTANT
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import FIT, PROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.claim_marks import read_marks
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, PVC, Obj, annotations_of, name_of, uid_of
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, claims_of, volume_of
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import FIT, PROMOTED, Peer
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateNotThere

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.replicas import ReplicaState
 from hamgr.kube.claim_marks import ANNOTATION_EXPOSED, ANNOTATION_STRAY
 from hamgr.kube.objects import PVC
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.replicas import ReplicaState
 from hamgr_agents.observation import access
 from hamgr_agents.replication.group import Group
 from hamgr_agents.replication.late_clients import LateClients

@@ -8,7 +8,7 @@ TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from hamgr.planner.fence_forecast import Wait
+    from hamgr.resources.planner.fence_forecast import Wait
 
 
 def wait_lines(waits: Sequence[Wait]) -> Iterator[str]:

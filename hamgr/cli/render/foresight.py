@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from hamgr.cli.render.times import span
-from hamgr.planner.preview import Foresight
+from hamgr.resources.planner.preview import Foresight
 
 _VERBS = {
     "start": "starts on {dest}",

@@ -13,8 +13,8 @@ from hamgr.cli.render.protected import list_pod_rows
 from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
-from hamgr.executor.replicas import ReplicaState, ReplicaStatus
-from hamgr.executor.sets import ALONE, UNPROMOTED, is_in_step, needs_its_disk
+from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
+from hamgr.resources.executor.sets import ALONE, UNPROMOTED, is_in_step, needs_its_disk
 
 
 def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:

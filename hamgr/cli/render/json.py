@@ -9,9 +9,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from hamgr.planner.fence_forecast import Wait
-    from hamgr.scheduler.simulator import NodeView, StatusView
-    from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
+    from hamgr.cib.transition import GraphAction, SummaryLine, Transition
+    from hamgr.resources.planner.fence_forecast import Wait
+    from hamgr.resources.scheduler.simulator import NodeView, StatusView
 
 
 def render(transition: Transition, revised: StatusView, waits: Sequence[Wait] = ()) -> str:

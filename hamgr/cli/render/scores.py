@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from hamgr.cib import scores
-from hamgr.scheduler.state.entities import Resource
-from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.resources.scheduler.state.entities import Resource
+from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from hamgr.api.status import WARNING, Finding, by_severity, shorten, some_of
 from hamgr.api.verdict import Verdict
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.problems import end_sentence, merge_drains, merge_maintenance
-from hamgr.protection.advice import (
+from hamgr.protect.workloads.advice import (
     OLD_WRITE_PROBE,
     PROBE_ENDS_START,
     ROLLING_UPDATE,

@@ -5,16 +5,24 @@ Whoever knows crm_simulate and crm_mon reads this without a manual. Pure text: t
 
 from __future__ import annotations
 
-from hamgr.scheduler.actions.resource_actions import is_active
-from hamgr.scheduler.constraints import health
-from hamgr.scheduler.inputs.attributes import target_role
-from hamgr.scheduler.inputs.op_records import masked_probe
-from hamgr.scheduler.simulator import Simulation
-from hamgr.scheduler.state.constants import PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNKNOWN, UNPROMOTED, Variant
-from hamgr.scheduler.state.entities import Node, Resource
-from hamgr.scheduler.state.working_set import WorkingSet
-from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
-from hamgr.scheduler.unpack.nodes import name_key
+from hamgr.cib.transition import GraphAction, SummaryLine, Transition
+from hamgr.resources.scheduler.actions.resource_actions import is_active
+from hamgr.resources.scheduler.constraints import health
+from hamgr.resources.scheduler.inputs.attributes import target_role
+from hamgr.resources.scheduler.inputs.op_records import masked_probe
+from hamgr.resources.scheduler.simulator import Simulation
+from hamgr.resources.scheduler.state.constants import (
+    PROMOTED,
+    ROLE_NAMES,
+    STARTED,
+    STOPPED,
+    UNKNOWN,
+    UNPROMOTED,
+    Variant,
+)
+from hamgr.resources.scheduler.state.entities import Node, Resource
+from hamgr.resources.scheduler.state.working_set import WorkingSet
+from hamgr.resources.scheduler.unpack.nodes import name_key
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from hamgr.cib import scores
-from hamgr.scheduler.output import sentences
-from hamgr.scheduler.output.explain import Account, Candidate
-from hamgr.scheduler.transition import Reason, SummaryLine
+from hamgr.cib.transition import Reason, SummaryLine
+from hamgr.resources.scheduler.output import sentences
+from hamgr.resources.scheduler.output.explain import Account, Candidate
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

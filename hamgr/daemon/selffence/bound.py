@@ -13,7 +13,7 @@ from typing import Any
 
 from hamgr.daemon.selffence.killer import GuardOptions
 from hamgr.daemon.settings import Settings, SettingsError, seconds
-from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.fencing.fencer.records import FenceRecord, Outcome
 from hamgr.store.membership import RENEWALS_PER_TTL
 
 # Two renewals may fail or be late before a node counts itself as cut off.

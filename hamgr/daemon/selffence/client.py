@@ -32,8 +32,8 @@ from hamgr.daemon.selffence.handover import hand_over
 from hamgr.daemon.selffence.killer import GuardOptions
 from hamgr.daemon.settings import SettingsError
 from hamgr.kube.mounts import MOUNTINFO, mounts_of_pod
-from hamgr.local.protocol import RESTART_S, WATCHDOGS
 from hamgr.nesting import load_json
+from hamgr.nodes.executor_protocol import RESTART_S, WATCHDOGS
 from hamgr.store.errors import LeaseLost, StoreError
 from hamgr.store.membership import PROMISES
 from hamgr.store.store import Store

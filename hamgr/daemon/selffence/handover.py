@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from hamgr.clock import boottime
-from hamgr.cluster.local_proofs import list_unstopped
 from hamgr.cluster.state import STATE, recorded
 from hamgr.daemon.selffence.bound import Bound
 from hamgr.daemon.selffence.killer import GuardOptions
-from hamgr.local.protocol import DECLARED, EMPTIED, PRESENT, RESTART_S, WATCHDOGS
+from hamgr.fencing.local_proofs import list_unstopped
+from hamgr.nodes.executor_protocol import DECLARED, EMPTIED, PRESENT, RESTART_S, WATCHDOGS
 from hamgr.store.membership import PROMISES
 from hamgr.store.store import Leased, Store
 

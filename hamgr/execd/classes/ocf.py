@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from hamgr.cib.ocf import RUNS, Ocf
 from hamgr.execd.helpers.sbin import prepare_sbin
 from hamgr.execd.process import Launcher
-from hamgr.executor.ocf import RUNS, Ocf
-from hamgr.local.catalog import SYSTEM_PATH
-from hamgr.local.protocol import Call, Reply
+from hamgr.nodes.executor_protocol import Call, Reply
+from hamgr.resources.local.catalog import SYSTEM_PATH
 
 FEATURE_SET = "3.16.1"  # of Pacemaker 2.1.5; agents choose their helper commands by it
 _REASON_PREFIX = "ocf-exit-reason:"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from hamgr.cib.ocf import Ocf
 from hamgr.execd.process import Launcher
-from hamgr.executor.ocf import Ocf
-from hamgr.local.catalog import SYSTEM_PATH
-from hamgr.local.protocol import Call, Reply
+from hamgr.nodes.executor_protocol import Call, Reply
+from hamgr.resources.local.catalog import SYSTEM_PATH
 
 _RUNTIME_UNITS = Path("/run/systemd/system")
 _SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target")

@@ -10,7 +10,7 @@ from hamgr.cib.model import Cib
 from hamgr.cluster.tree import attributes_of, flatten
 from hamgr.clusterfile.options import duration_ms
 from hamgr.execd.helpers.command import NO_ATTRIBUTE, NO_SUCH_OBJECT, CommandFailed, Invocation
-from hamgr.local.protocol import NODE_UTILIZATION, PERMANENT, PRIVATE_PREFIX, PROPERTY, TRANSIENT, Update
+from hamgr.nodes.executor_protocol import NODE_UTILIZATION, PERMANENT, PRIVATE_PREFIX, PROPERTY, TRANSIENT, Update
 
 _KINDS = {"reboot": TRANSIENT, "status": TRANSIENT, "forever": PERMANENT, "nodes": PERMANENT, "crm_config": PROPERTY}
 _SCOPES = {TRANSIENT: "status", PERMANENT: "nodes", NODE_UTILIZATION: "nodes", PROPERTY: "crm_config"}

@@ -15,8 +15,8 @@ from hamgr.cluster.tree import attributes_of, flatten
 from hamgr.execd.helpers.command import NO_SUCH_OBJECT, CommandFailed, Invocation
 from hamgr.execd.helpers.constraints import create_constraint, delete_constraint
 from hamgr.execd.helpers.nodes import number_nodes
-from hamgr.local.protocol import PRIVATE_PREFIX
 from hamgr.masking import is_secret_name
+from hamgr.nodes.executor_protocol import PRIVATE_PREFIX
 from hamgr.store.errors import StoreUnavailable
 
 # Any other path is refused. It could match in Pacemaker's CIB, so "no such object" would be a wrong answer.

@@ -14,7 +14,7 @@ from hamgr.cib.model import Cib
 from hamgr.cluster.pins import Pin, list_pins
 from hamgr.cluster.state import STATE, recorded
 from hamgr.clusterfile.load import load_yaml
-from hamgr.local.protocol import PIN, UPDATES, Update, parse
+from hamgr.nodes.executor_protocol import PIN, UPDATES, Update, parse
 from hamgr.store.errors import StoreError, StoreUnavailable
 from hamgr.store.revisions import CONFIG
 from hamgr.store.store import Store

@@ -11,8 +11,8 @@ from hamgr.cluster.pins import Pin
 from hamgr.cluster.tree import tree, whole_of
 from hamgr.execd.helpers.cluster import ClusterAccess
 from hamgr.execd.helpers.command import EXISTS, NO_SUCH_OBJECT, CommandFailed
-from hamgr.local.protocol import PIN, Update
 from hamgr.nesting import load_xml_tree
+from hamgr.nodes.executor_protocol import PIN, Update
 from hamgr.store.errors import StoreUnavailable
 
 _PATIENCE_S = 24 * 3600  # DRBD calls its handler once. If that fails, I/O stays suspended until the peer returns.

@@ -7,8 +7,8 @@ from hamgr.cib.model import Cib, Primitive, Resource
 from hamgr.cluster.tree import flatten, inherit_meta, tree
 from hamgr.execd.helpers.command import NO_SUCH_OBJECT, CommandFailed, Invocation
 from hamgr.execd.helpers.status import read_state
-from hamgr.local.protocol import BAN, FAILURE, UTILIZATION, Update
-from hamgr.scheduler.state.constants import PROMOTED
+from hamgr.nodes.executor_protocol import BAN, FAILURE, UTILIZATION, Update
+from hamgr.resources.scheduler.state.constants import PROMOTED
 
 
 def crm_resource(call: Invocation) -> str:

@@ -13,10 +13,10 @@ from hamgr.cib.model import Cib
 from hamgr.clusterfile.agents import name_of
 from hamgr.execd.helpers.command import CommandFailed, Invocation
 from hamgr.execd.helpers.nodes import number_nodes
-from hamgr.scheduler.engine import read_status
-from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, UNKNOWN
-from hamgr.scheduler.state.entities import Resource
-from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.resources.scheduler.engine import read_status
+from hamgr.resources.scheduler.state.constants import ROLE_NAMES, STARTED, UNKNOWN
+from hamgr.resources.scheduler.state.entities import Resource
+from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 _NODE_FLAGS = ("online", "standby", "standby_onfail", "maintenance", "pending", "unclean", "shutdown", "expected_up")
 _PENDING_ROLES = {

@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from hamgr.fencer.reasons import render
-from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.fencing.fencer.reasons import render
+from hamgr.fencing.fencer.records import FenceRecord, Outcome
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.schedule import Fault, may_cost
 

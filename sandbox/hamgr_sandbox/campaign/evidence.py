@@ -15,9 +15,9 @@ from hamgr_agents.replication.record import from_json
 from hamgr.api.events import Event
 from hamgr.cib.history import history_from_json, is_being_started, is_unprobed
 from hamgr.cib.model import ResourceHistory
-from hamgr.fencer.history import FENCES
-from hamgr.fencer.record_json import read_record
-from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.fencing.fencer.history import FENCES
+from hamgr.fencing.fencer.record_json import read_record
+from hamgr.fencing.fencer.records import FenceRecord, Outcome
 from hamgr.store.leadership import LEADER, WRITES
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.checkers import FenceSeen, Intent, Moment, OnRecord, Plugging, Switching, Written

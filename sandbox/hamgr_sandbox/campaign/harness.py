@@ -14,9 +14,9 @@ from hamgr.api.requests import PlanFence, Request
 from hamgr.api.status import StatusDoc
 from hamgr.api.wire import to_value
 from hamgr.clusterfile.load import load_yaml
-from hamgr.executor.registry import Registry
-from hamgr.fencer.level_table import cluster_file_levels
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.level_table import cluster_file_levels
+from hamgr.fencing.fencer.records import Outcome
+from hamgr.resources.executor.registry import Registry
 from hamgr.store.errors import StoreError
 from hamgr.store.requests import Requests
 from hamgr.store.store import Store

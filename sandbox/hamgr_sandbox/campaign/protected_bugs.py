@@ -25,21 +25,21 @@ _FAILOVER_S = 25  # a generous figure: with these bugs, the campaign cannot meas
 BUGS = (
     Bug(  # the outage counts from the verdict, not from the last sign of life
         (
-            Change("hamgr/controller/leader.py", "round(self._now() - sign[0], 3)", "round(self._now(), 3)"),
-            Change("hamgr/controller/leader.py", "round(self._now() - served_s, 3)", "round(self._now(), 3)"),
+            Change("hamgr/leader/round.py", "round(self._now() - sign[0], 3)", "round(self._now(), 3)"),
+            Change("hamgr/leader/round.py", "round(self._now() - served_s, 3)", "round(self._now(), 3)"),
         ),
         "outage-understated",
     ),
     Bug(  # the fence taints every node, and the taints stay for a minute
         (
             Change(
-                "hamgr/fencer/effects.py",
+                "hamgr/fencing/fencer/effects.py",
                 "            set_fence_taint(kube, kube.get(NODE.path(record.target.node)), present=True)\n",
                 "            for node in kube.list(NODE.collection()).items:\n"
                 "                set_fence_taint(kube, node, present=True)\n",
             ),
             Change(
-                "hamgr/controller/protection/taints.py",
+                "hamgr/protect/failover/taints.py",
                 "        if back or new:\n",
                 "        if new or (back and all(self._parts.now() - each.started_at > 60 for each in records)):\n",
             ),

@@ -20,8 +20,8 @@ BUGS = {
     "stop-not-run": Bug((Change("hamgr/execd/actions.py", _RUN, _SKIP_STOP),), TWO_ADDRESSES),
     "power-not-cut": Bug(
         (
-            Change("hamgr/fencer/levels/node.py", "device.off(node, make_last_look(self._permit))", "pass"),
-            Change("hamgr/fencer/levels/node.py", "state = device.state(node)", 'state = "off"'),
+            Change("hamgr/fencing/fencer/levels/node.py", "device.off(node, make_last_look(self._permit))", "pass"),
+            Change("hamgr/fencing/fencer/levels/node.py", "state = device.state(node)", 'state = "off"'),
         ),
         TWO_MOUNTS,
     ),

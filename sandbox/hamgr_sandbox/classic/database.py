@@ -11,7 +11,7 @@ from typing import Any
 import pymysql
 import yaml
 
-from hamgr.local.protocol import PRESENT
+from hamgr.nodes.executor_protocol import PRESENT
 from hamgr_sandbox import examples
 from hamgr_sandbox.classic.harness import PAIR, LocalCluster
 from hamgr_sandbox.demo.writer import Writer

@@ -15,11 +15,11 @@ from hamgr_sandbox import blockdev
 from hamgr_sandbox.apiserver.threaded import in_thread
 from hamgr_sandbox.disks import DiskStore
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube.cache import Cache
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Kind, Obj, name_of, namespace_of
+from hamgr.resources.executor.agent import ActionContext
 
 Context = Callable[..., ActionContext]
 

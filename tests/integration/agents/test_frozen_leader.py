@@ -19,9 +19,7 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.service import ServiceAgent
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.controller.stamping import Stamping
-from hamgr.executor.agent import ActionContext, ActionTimeout, Agent
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Barred, KubeError
 from hamgr.kube.gateway import Kube
@@ -36,6 +34,8 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import is_unbound, node_of
+from hamgr.leader.stamping import Stamping
+from hamgr.resources.executor.agent import ActionContext, ActionTimeout, Agent
 
 Context = Callable[..., ActionContext]
 TEMPLATE = {

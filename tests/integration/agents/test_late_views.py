@@ -13,10 +13,10 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.service import ServiceAgent
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, Agent
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, PVC, SERVICE, VOLUME_ATTACHMENT
+from hamgr.resources.executor.agent import ActionContext, Agent
 
 from .conftest import Behind
 

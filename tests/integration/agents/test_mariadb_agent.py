@@ -26,9 +26,8 @@ from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.sql import Login, Session, locked
 from hamgr_sandbox.disks import DiskStore
 
+from hamgr.cib.ocf import Ocf
 from hamgr.daemon.reach import dial_server
-from hamgr.executor.agent import ActionContext, ActionTimeout
-from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Barred
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.host import DiskView, HostView
@@ -36,6 +35,7 @@ from hamgr.kube.kubelets import Heard
 from hamgr.kube.objects import ANNOTATION_ANSWERED, POD, SECRET, SERVICE, uid_of
 from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import is_ready
+from hamgr.resources.executor.agent import ActionContext, ActionTimeout
 
 Context = Callable[..., ActionContext]
 

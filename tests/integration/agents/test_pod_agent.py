@@ -20,8 +20,7 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.rivals import Rival
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Conflict, Forbidden, Invalid, KubeError
 from hamgr.kube.gateway import Kube
@@ -46,6 +45,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import bind, find, is_parked, is_ready
 from hamgr.kube.volumes import attachments, claims_of, create_attachment, in_use
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout
 
 Context = Callable[..., ActionContext]
 PLAIN = {"containers": [{"name": "main", "image": "i"}]}

@@ -10,9 +10,9 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.scheduling import prepare_for_scheduler
 
 from hamgr.agent import Ocf
-from hamgr.executor.agent import PLANNED_STOP
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, annotations_of, is_terminating
 from hamgr.kube.pods import ADMISSION, find, is_ready
+from hamgr.resources.executor.agent import PLANNED_STOP
 
 PLAIN = {"containers": [{"name": "main", "image": "i"}]}
 LARGE = {"containers": [{"name": "main", "image": "i", "resources": {"requests": {"memory": "1Gi"}}}]}

@@ -12,12 +12,12 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.service import ServiceAgent
 
-from hamgr.executor.agent import ALSO_STOPPED, POD_RESOURCES, RAN_HERE, ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import ENDPOINT_SLICE, LABEL_READS, POD, SERVICE, labels_of
 from hamgr.kube.pods import Judgment, PodState, unready_run
 from hamgr.kube.services import endpoints, lead_to, leads_to
+from hamgr.resources.executor.agent import ALSO_STOPPED, POD_RESOURCES, RAN_HERE, ActionContext, ActionResult
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 Context = Callable[..., ActionContext]
 AGENT = ServiceAgent()

@@ -9,10 +9,10 @@ from fixtures.replicated_set import MemoryRecord
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.pods import rollout
 
-from hamgr.executor.agent import PLANNED_STOP, PREVIEW, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import ADOPTED_GATE, CONFIG_MAP, DEPLOYMENT, POD, lent_template
 from hamgr.kube.pods import Judgment, PodState
+from hamgr.resources.executor.agent import PLANNED_STOP, PREVIEW, ActionResult
 
 
 class Picky(PodAgent):

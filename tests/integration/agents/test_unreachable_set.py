@@ -9,8 +9,8 @@ from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.replication.record import SetRecord
 
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 
 @pytest.mark.parametrize(

@@ -18,8 +18,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
@@ -39,6 +38,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import find
 from hamgr.kube.volumes import attachments, create_attachment, in_use
+from hamgr.resources.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
 
 Context = Callable[..., ActionContext]
 AGENT = VolumeAgent()

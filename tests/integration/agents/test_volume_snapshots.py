@@ -16,9 +16,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
 from hamgr_sandbox.snapshotter import DEFINITION
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
@@ -37,6 +35,8 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT, class_of, source_of
 from hamgr.kube.volumes import SELECTED_NODE
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 SNAPSHOT = VOLUME_SNAPSHOT.path("hamgr-seed-data-2", "default")

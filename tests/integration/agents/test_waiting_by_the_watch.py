@@ -16,12 +16,12 @@ from hamgr_agents.observation import settle
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube, Listing
 from hamgr.kube.objects import POD, PV, PVC, VOLUME_ATTACHMENT, Kind, Obj
 from hamgr.kube.pods import Judgment, PodState
+from hamgr.resources.executor.agent import ActionContext, ActionResult
 
 Context = Callable[..., ActionContext]
 PLAIN = {"containers": [{"name": "main", "image": "i"}]}

@@ -18,7 +18,7 @@ from hamgr.alerts.directories import Directories
 from hamgr.alerts.sender import AlertSender
 from hamgr.api.events import Event
 from hamgr.clusterfile.load import load_yaml
-from hamgr.fencer.devices.provider_ids import name_machine
+from hamgr.fencing.fencer.devices.provider_ids import name_machine
 
 pytestmark = pytest.mark.root
 

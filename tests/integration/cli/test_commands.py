@@ -20,10 +20,10 @@ from hamgr.cli.leader_client import ask_through
 from hamgr.cli.main import main
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import OVERRIDES
-from hamgr.fencer.history import EtcdRecords
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import Outcome, Phase, Proof, StepTime, Target, new_record
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencing.fencer.history import EtcdRecords
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import Outcome, Phase, Proof, StepTime, Target, new_record
+from hamgr.fencing.fencer.topology import LevelConfig
 from hamgr.store import EventLog, Leadership, RequestQueue, Requests, RequestTimeout, Store, StoreConfig
 
 pytestmark = pytest.mark.etcd

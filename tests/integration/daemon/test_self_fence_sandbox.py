@@ -14,8 +14,8 @@ from hamgr_sandbox.network import Peer
 from hamgr.api.status import StatusDoc
 from hamgr.cli.main import main
 from hamgr.daemon.selffence.find import processes_of
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.records import Outcome
 from hamgr.store import Store, members_of
 
 pytestmark = [

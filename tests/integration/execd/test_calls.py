@@ -10,7 +10,6 @@ from fixtures.scripted_ocf import AGENT, install_agent
 from fixtures.waiting import wait_until
 from structlog.testing import capture_logs
 
-from hamgr.controller.execution.local.calls import Calls
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.actions import Actions
 from hamgr.execd.addresses import AddressLifetimes
@@ -19,8 +18,9 @@ from hamgr.execd.helpers.refusals import RefusedCalls
 from hamgr.execd.lanes import Lanes
 from hamgr.execd.ledger import Ledger
 from hamgr.execd.process import lock_instance
-from hamgr.local.catalog import Catalog
-from hamgr.local.protocol import CALLS, REPLIES, Call
+from hamgr.nodes.executor_protocol import CALLS, REPLIES, Call
+from hamgr.resources.execution.local.calls import Calls
+from hamgr.resources.local.catalog import Catalog
 from hamgr.store import Leadership, Store, StoreConfig
 from hamgr.store.values import difference
 

@@ -13,7 +13,7 @@ from fixtures.watchdog_device import stand_in
 from hamgr_sandbox.processes import ProcessId, descendants
 
 from hamgr.cli.last_status import last_status
-from hamgr.local.protocol import RESTART_S
+from hamgr.nodes.executor_protocol import RESTART_S
 from hamgr.store import Store, StoreConfig
 
 pytestmark = [

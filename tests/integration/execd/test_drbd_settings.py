@@ -6,10 +6,10 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from hamgr.controller.nodes.executors import Executors
 from hamgr.execd import drbd
 from hamgr.execd.drbd import find_hazard, read_options
-from hamgr.local.protocol import PRESENT, Call
+from hamgr.nodes.executor_protocol import PRESENT, Call
+from hamgr.nodes.executors import Executors
 from hamgr.store.values import Change, Entry
 
 HANDLER = "/usr/lib/drbd/crm-fence-peer.sh"

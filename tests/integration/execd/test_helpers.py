@@ -17,10 +17,10 @@ from hamgr.cib.model import Agent, NodeState
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.overrides import Overrides
 from hamgr.clusterfile.load import load_yaml
-from hamgr.controller.execution.local.updates import record_update
 from hamgr.execd.helpers.cluster import ClusterAccess
 from hamgr.execd.helpers.command import Invocation
 from hamgr.execd.helpers.server import run_command, serve_helpers
+from hamgr.resources.execution.local.updates import record_update
 from hamgr.store.errors import StoreUnavailable
 
 FILE = """

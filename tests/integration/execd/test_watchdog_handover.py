@@ -5,11 +5,11 @@ from contextlib import closing
 import pytest
 
 from hamgr.clock import boottime
-from hamgr.controller.nodes.handover_clock import HandoverClock
 from hamgr.daemon.selffence.bound import Bound
 from hamgr.daemon.selffence.handover import end_handover, hand_over, renew_handover
 from hamgr.daemon.selffence.killer import GuardOptions, KillState
-from hamgr.local.protocol import DECLARED, EMPTIED, PRESENT, RESTART_S, WATCHDOGS
+from hamgr.nodes.executor_protocol import DECLARED, EMPTIED, PRESENT, RESTART_S, WATCHDOGS
+from hamgr.nodes.handover_clock import HandoverClock
 from hamgr.store import Store, StoreConfig
 from hamgr.store.membership import Promise
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from fixtures.waiting import wait_until
 
-from hamgr.controller.standby.images import Images
+from hamgr.cluster.image_pulls import Images
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube

@@ -10,11 +10,11 @@ from fixtures.running_sandbox import running_sandbox
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.layout import Options
 
-from hamgr.fencer.devices.agent_device import AgentDevice
-from hamgr.fencer.devices.device import DeviceError
-from hamgr.fencer.devices.metadata import check_parameters
-from hamgr.fencer.devices.programs import Programs
-from hamgr.fencer.topology import DeviceConfig
+from hamgr.fencing.fencer.devices.agent_device import AgentDevice
+from hamgr.fencing.fencer.devices.device import DeviceError
+from hamgr.fencing.fencer.devices.metadata import check_parameters
+from hamgr.fencing.fencer.devices.programs import Programs
+from hamgr.fencing.fencer.topology import DeviceConfig
 
 pytestmark = [pytest.mark.etcd]
 

@@ -10,15 +10,15 @@ from hamgr_agents.replication.recovery import Heard, Promote, Refuse, judge
 
 from hamgr.cluster.config_copy import SECRET_NAME, read_copy
 from hamgr.cluster.profile_choice import fetch_secret, read_choice, write_choice
-from hamgr.cluster.profile_switch import claim_store
-from hamgr.controller.configuration.copier import Copier
-from hamgr.controller.signals.leader_lease import LeaderLease
 from hamgr.daemon.store_keeper import StoreKeeper, create_store
-from hamgr.fencer.history import records_of
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import FenceRecord, Outcome, Target
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencing.fencer.history import records_of
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import FenceRecord, Outcome, Target
+from hamgr.fencing.fencer.topology import LevelConfig
 from hamgr.kube.objects import LEASE, SECRET, uid_of
+from hamgr.leader.configuration.copier import Copier
+from hamgr.leader.signals.leader_lease import LeaderLease
+from hamgr.profile_switch import claim_store
 from hamgr.store import Deposed, Leadership, Leased
 from hamgr.store.errors import OtherProfile, StoreUnavailable
 from hamgr.store.format import stamp_format

@@ -9,12 +9,12 @@ from fixtures.fences import a_record
 from fixtures.light_store import HOME
 
 from hamgr.cluster.profile_choice import ETCD, LIGHT, fetch_secret, read_choice, write_choice
-from hamgr.cluster.profile_switch import claim_store, retire
 from hamgr.daemon.stores import read_account
-from hamgr.fencer.history import EtcdRecords
-from hamgr.fencer.records import Outcome
+from hamgr.fencing.fencer.history import EtcdRecords
+from hamgr.fencing.fencer.records import Outcome
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import LEASE
+from hamgr.profile_switch import claim_store, retire
 from hamgr.store import Deposed, Leadership, MemberInfo, Membership, StoreUnavailable
 from hamgr.store.errors import OtherProfile
 from hamgr.store.format import StoreRetired, check_format, stamp_format
@@ -69,7 +69,7 @@ def test_of_two_profiles_that_start_at_once_one_stays_out(profiles, monkeypatch)
         profiles.start(profiles.old)
         return write_choice(*arguments)
 
-    monkeypatch.setattr("hamgr.cluster.profile_switch.write_choice", let_the_other_win)
+    monkeypatch.setattr("hamgr.profile_switch.write_choice", let_the_other_win)
     with pytest.raises(OtherProfile):
         profiles.start(profiles.new)
 
@@ -160,7 +160,7 @@ def test_a_policy_that_refuses_the_record_keeps_out_only_the_light_profile(profi
     def refuse(*_arguments):
         raise Forbidden(403, "Forbidden", "a policy denies it")
 
-    monkeypatch.setattr("hamgr.cluster.profile_switch.write_choice", refuse)
+    monkeypatch.setattr("hamgr.profile_switch.write_choice", refuse)
     assert profiles.start(ETCD).get("format")
     with pytest.raises(Forbidden):
         profiles.start(LIGHT)

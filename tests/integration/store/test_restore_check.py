@@ -14,23 +14,23 @@ from hamgr.cib import history
 from hamgr.cib.model import Agent, NodeState, Started
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.overrides import Order, Overrides
-from hamgr.cluster.restored_records import has_rejoined
 from hamgr.cluster.state import STATE, ClusterState, WriteQueue, recorded
-from hamgr.controller.configuration.copier import Copier
-from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.restore import RestoreCheck
-from hamgr.controller.signals.generation import ANNOTATION_GENERATION
-from hamgr.controller.signals.leader_lease import LeaderLease
-from hamgr.executor.executor import ExecutorDeps
-from hamgr.executor.registry import Registry
-from hamgr.executor.sets import read_primary
-from hamgr.fencer.history import records_of
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import FenceRecord, Outcome, Target
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencing.fencer.history import records_of
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import FenceRecord, Outcome, Target
+from hamgr.fencing.fencer.topology import LevelConfig
 from hamgr.kube.errors import NotFound, Unavailable
 from hamgr.kube.nodes import FENCED
 from hamgr.kube.objects import ANNOTATION_LEADER, LEASE, annotations_of
+from hamgr.leader.configuration.copier import Copier
+from hamgr.leader.deps import ControllerDeps
+from hamgr.leader.restore import RestoreCheck
+from hamgr.leader.restored_records import has_rejoined
+from hamgr.leader.signals.generation import ANNOTATION_GENERATION
+from hamgr.leader.signals.leader_lease import LeaderLease
+from hamgr.resources.executor.executor import ExecutorDeps
+from hamgr.resources.executor.registry import Registry
+from hamgr.resources.executor.sets import read_primary
 from hamgr.store import Leadership
 from hamgr.store.eventlog import read_events
 from hamgr.store.requests import RequestRefused, Requests

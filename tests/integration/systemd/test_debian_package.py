@@ -17,7 +17,7 @@ from fixtures.etcd import EtcdServer, require_etcd
 from fixtures.systemd_container import CHECKOUT, Container, require_container
 from fixtures.waiting import wait_until
 
-import hamgr._version
+import hamgr.version
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(1500)]
 
@@ -31,7 +31,7 @@ def package() -> Path:
     if sys.version_info[:2] != (3, 11):
         pytest.skip("the package is for Debian 12's Python 3.11")
     build = ["env", "--unset=SSL_CERT_FILE", CHECKOUT / "tools/deb", sys.executable]  # pip needs public authorities
-    stamp = Path(hamgr._version.__file__)
+    stamp = Path(hamgr.version.__file__)
     stamped_at = stamp.stat().st_mtime_ns
     done = subprocess.run(build, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

@@ -11,14 +11,14 @@ from greenlet import getcurrent
 from pydantic_core import to_json
 
 from hamgr.alerts.sender import AlertSender
-from hamgr.controller.protection.pod_dials import PodDials
-from hamgr.controller.protection.pod_networks import PodNetworks
-from hamgr.controller.protection.unready_dials import UnreadyDials
 from hamgr.daemon import heartbeats, mounts, wiring
-from hamgr.heartbeat.exchange import Exchange
-from hamgr.heartbeat.message import seal, unseal
 from hamgr.kube import connection, kubelets
 from hamgr.kube.kubelets import Heard
+from hamgr.nodes.heartbeat.exchange import Exchange
+from hamgr.nodes.heartbeat.message import seal, unseal
+from hamgr.protect.sick.pod_networks import PodNetworks
+from hamgr.protect.watch.pod_dials import PodDials
+from hamgr.protect.watch.unready_dials import UnreadyDials
 from simulation import kernel
 from simulation.model.api import Watch
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from hamgr_agents.cloning import Create, Discard, Donor, Wanted, towards_claim
 
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import Obj
 from hamgr.kube.snapshots import source_of
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 WANTED = Wanted("main", "shop", "data-2", "fast")
 MADE, NOW = "2026-01-01T00:00:00Z", 1767225600.0

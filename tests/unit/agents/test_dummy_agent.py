@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from hamgr_agents.dummy import DummyAgent
 
-from hamgr.executor.agent import ActionContext, ActionTimeout
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.agent import ActionContext, ActionTimeout
+from hamgr.resources.executor.sets import PROMOTED, Peer
 
 
 @pytest.fixture(params=["memory", "files"])

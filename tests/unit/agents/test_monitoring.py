@@ -12,10 +12,10 @@ from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.monitoring import Answer, Patience
 from hamgr_agents.pod import PodAgent
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.host import DiskView, HostView
 from hamgr.kube.pods import PodState, judge_pod
+from hamgr.resources.executor.agent import ActionContext, ActionResult
 
 GIB = 1024**3
 DISKS = {

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 from hamgr_agents.observation import may_be_late, settle
 
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Conflict
+from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout
 
 
 class Cache:

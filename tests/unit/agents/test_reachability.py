@@ -6,9 +6,9 @@ import pymysql
 import pytest
 from hamgr_agents.reachability import find_witness
 
-from hamgr.executor.agent import ActionContext
 from hamgr.kube import kubelets
 from hamgr.kube.kubelets import Heard
+from hamgr.resources.executor.agent import ActionContext
 
 NODE = {"status": {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}}
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from hamgr_agents.reads import readers
 
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 MASTER = Peer("db:0", 0, "n1", PROMOTED, attributes={"reads-db:0": "yes"})
 REPLICA = Peer("db:1", 1, "n2", UNPROMOTED, attributes={"reads-db:1": "yes"})

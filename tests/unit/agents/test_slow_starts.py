@@ -10,11 +10,11 @@ import pytest
 from hamgr_agents.dummy import DummyAgent
 from hamgr_agents.slow_start import find_initialization, find_work_to_finish, startup_probe_s
 
-from hamgr.executor.agent import ActionResult, ActionTimeout
-from hamgr.executor.executor import Executor, ExecutorDeps
-from hamgr.executor.ocf import ExecStatus, Ocf
-from hamgr.executor.operations import Op
-from hamgr.executor.registry import Registry
+from hamgr.cib.ocf import ExecStatus, Ocf
+from hamgr.resources.executor.agent import ActionResult, ActionTimeout
+from hamgr.resources.executor.executor import Executor, ExecutorDeps
+from hamgr.resources.executor.operations import Op
+from hamgr.resources.executor.registry import Registry
 
 
 def running_pod(**status):

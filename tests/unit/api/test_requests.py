@@ -13,7 +13,7 @@ from hamgr.api.exits import WHEN, Exit, name_of
 from hamgr.api.requests import KINDS, VERSION, NotUnderstood, Request, read_request
 from hamgr.api.wire import from_value, hints_of, to_value
 from hamgr.cli import orders
-from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.leader.requests.handlers import RequestHandlers
 from hamgr.store.requests import Request as Queued
 
 SAMPLES = {float: 1.5, str: "n1", bool: True, str | None: "Stopped", float | None: 2.5, tuple[str, ...]: ("a", "b")}

@@ -11,7 +11,7 @@ from hamgr.api import requests as api
 from hamgr.api.wire import from_value
 from hamgr.cib.model import Cib, Group, NodeState
 from hamgr.cib.typed import checked
-from hamgr.local.protocol import Presence, Reply
+from hamgr.nodes.executor_protocol import Presence, Reply
 
 
 @pytest.mark.parametrize(

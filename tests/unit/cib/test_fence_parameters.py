@@ -5,7 +5,7 @@ import pytest
 from hamgr.cib.fence_parameters import is_powerful
 from hamgr.clusterfile.fencing import open_secrets
 from hamgr.clusterfile.load import ConfigError, load_yaml
-from hamgr.executor.registry import Registry
+from hamgr.resources.executor.registry import Registry
 
 
 def read(device: str):

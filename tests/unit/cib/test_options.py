@@ -15,18 +15,18 @@ from scheduler.cibs import Case, clone, fence_device, primitive, xml
 from hamgr.cib import options
 from hamgr.cib.model import Cib
 from hamgr.cib.options import CLONE, CLUSTER, GROUP, OPERATION, PRIMITIVE, Option, Values
+from hamgr.cib.transition import GraphAction
 from hamgr.cib.xml.document import load_xml
 from hamgr.cli.apply import notes
-from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.build.build import RESOURCE_DEFAULTS
 from hamgr.clusterfile.load import load_yaml
 from hamgr.clusterfile.options import why_unused
 from hamgr.clusterfile.resources import Operation
-from hamgr.controller.fencing.priority_delay import priority_delay_s
-from hamgr.controller.transition.limits import Limits
-from hamgr.importer.convert import Translation
-from hamgr.scheduler import schedule
-from hamgr.scheduler.transition import GraphAction
+from hamgr.fencing.fence_levels import fencing_config
+from hamgr.resources.execution.priority_delay import priority_delay_s
+from hamgr.resources.importer.convert import Translation
+from hamgr.resources.scheduler import schedule
+from hamgr.resources.transition.limits import Limits
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 A, B = primitive("A"), primitive("B")

@@ -5,7 +5,7 @@ import json
 from hamgr.api.events import Event
 from hamgr.api.requests import Switched
 from hamgr.cli import switching
-from hamgr.executor.ended_sessions import EndedSessions
+from hamgr.resources.executor.ended_sessions import EndedSessions
 
 
 def list_sessions(monkeypatch, text, **data):

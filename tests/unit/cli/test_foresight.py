@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hamgr.cli.render.foresight import what_happens
-from hamgr.planner.preview import Foresight
+from hamgr.resources.planner.preview import Foresight
 
 
 def told(*changes: dict[str, str]) -> str:

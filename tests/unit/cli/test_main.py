@@ -202,9 +202,9 @@ def test_verify_shows_what_was_filled_in(capsys, tmp_path):
 @pytest.mark.parametrize(
     ("verb", "forbidden"),
     [
-        ("status", ("kubernetes", "pydantic", "hamgr.executor", "hamgr.kube")),
-        ("events", ("kubernetes", "pydantic", "hamgr.executor", "hamgr.kube")),
-        ("fence", ("kubernetes", "pydantic", "hamgr.executor")),
+        ("status", ("kubernetes", "pydantic", "hamgr.resources.executor", "hamgr.kube")),
+        ("events", ("kubernetes", "pydantic", "hamgr.resources.executor", "hamgr.kube")),
+        ("fence", ("kubernetes", "pydantic", "hamgr.resources.executor")),
     ],
 )
 def test_a_verb_imports_what_it_needs_and_nothing_slow(verb, forbidden):

@@ -6,10 +6,6 @@ from types import SimpleNamespace
 import pytest
 from hamgr_sandbox.plain_workloads import make_deployment
 
-from hamgr.adoption.pairing import ADOPTED, PLAIN, Pairing, explain_copy
-from hamgr.adoption.resources import add_group
-from hamgr.adoption.second_disk import choose_node
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.cli.change import Change, check_file
 from hamgr.cluster.pod_specs import claims_used
 from hamgr.cluster.tree import Configured
@@ -17,6 +13,10 @@ from hamgr.clusterfile.entries import remove_entries
 from hamgr.kube.claim_marks import ANNOTATION_COPY, MEMBER, STALE
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET
+from hamgr.resources.adoption.pairing import ADOPTED, PLAIN, Pairing, explain_copy
+from hamgr.resources.adoption.resources import add_group
+from hamgr.resources.adoption.second_disk import choose_node
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 
 EMPTY = "cluster: test\nnodes: [n1, n2]\n"
 

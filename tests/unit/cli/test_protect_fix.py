@@ -18,14 +18,16 @@ from fixtures.terminal import pretend_terminal
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import Finding
-from hamgr.cli import _old_probe_files, _restart_wait, protect
+from hamgr.cli import old_probe_files as _old_probe_files
+from hamgr.cli import protect
+from hamgr.cli import restart_wait as _restart_wait
 from hamgr.cli.exits import CommandError
 from hamgr.cli.protect_fix import Fix
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import RECREATE
-from hamgr.protection.advice import advise
-from hamgr.protection.replacement import FAILOVER_LOSES
-from hamgr.protection.workloads import Workload
+from hamgr.protect.workloads.advice import advise
+from hamgr.protect.workloads.replacement import FAILOVER_LOSES
+from hamgr.protect.workloads.workload import Workload
 
 SERVING = {"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "readyReplicas": 1}
 PING = {"exec": {"command": ["mariadb-admin", "ping"]}, "initialDelaySeconds": 30}

@@ -7,18 +7,18 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner
 
-from hamgr.adoption.adopting import Adoption
-from hamgr.adoption.handover import Handover
-from hamgr.adoption.offline import OfflineRelease, find_lent_workloads
-from hamgr.adoption.releasing import Release
-from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import Finding
 from hamgr.cli import config, config_copy, release
 from hamgr.cli.printed_steps import render_steps
 from hamgr.cli.store_leader import StoreLeader
-from hamgr.controller.configuration.image_recorder import ImageRecorder
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET, lent_template
+from hamgr.resources.adoption.adopting import Adoption
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.offline import OfflineRelease, find_lent_workloads
+from hamgr.resources.adoption.releasing import Release
+from hamgr.resources.adoption.workload import AdoptionError, Workload
+from hamgr.resources.image_recorder import ImageRecorder
 from hamgr.store.revisions import Revision
 
 

@@ -19,7 +19,7 @@ from hamgr.cli.render.short_doctor import list_problems
 from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.screen import folded, wants_short_form
 from hamgr.cli.status_now import written
-from hamgr.controller.fencing.advice import describe_wait_for_node
+from hamgr.fencing.advice import describe_wait_for_node
 from hamgr.kube.objects import NODE
 from hamgr.store.config import StoreConfig
 

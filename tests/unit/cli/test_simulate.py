@@ -221,7 +221,7 @@ print(*(set(sys.modules) - before), sep="\\n")
 """
     done = subprocess.run([sys.executable, "-c", code, str(cib)], capture_output=True, text=True, check=True)
     loaded = set(done.stdout.splitlines()[1:])
-    assert "hamgr.scheduler.engine" in loaded
+    assert "hamgr.resources.scheduler.engine" in loaded
     assert loaded.isdisjoint(("grpc", "kubernetes", "pydantic", "structlog", "yaml"))
 
 

@@ -11,8 +11,8 @@ from hamgr.cib.xml.document import load_xml
 from hamgr.cli.render.why import render
 from hamgr.cli.simulate import main
 from hamgr.cli.why import what_helps
-from hamgr.scheduler.engine import run
-from hamgr.scheduler.output.explain import accounts
+from hamgr.resources.scheduler.engine import run
+from hamgr.resources.scheduler.output.explain import accounts
 from tests.scheduler.cibs import Case, clone, fence_device, group, primitive
 from tests.scheduler.test_golden import located, order, text_of, with_
 

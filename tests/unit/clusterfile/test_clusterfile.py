@@ -249,7 +249,7 @@ def test_dumping_loses_nothing(text):
 
 
 def test_the_example_is_valid_and_short_when_dumped():
-    registry = pytest.importorskip("hamgr.executor.registry").Registry()
+    registry = pytest.importorskip("hamgr.resources.executor.registry").Registry()
     example = Path(__file__).parents[3] / "config/examples/mariadb-cluster.yaml"
     cluster = load_yaml(example.read_text(), str(example), registry.specs())
     assert load_yaml(dump_yaml(cluster), "dump", registry.specs()).to_cib() == cluster.to_cib()

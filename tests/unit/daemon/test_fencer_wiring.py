@@ -10,12 +10,12 @@ import pytest
 
 from hamgr.daemon.settings import FenceAgentsSection
 from hamgr.daemon.wiring import _FencerFactory
-from hamgr.fencer.fencer import Fencer
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import FenceRecord, Target
-from hamgr.fencer.runner import Run
-from hamgr.fencer.seen import Isolation
-from hamgr.fencer.topology import FencingConfig, LevelConfig
+from hamgr.fencing.fencer.fencer import Fencer
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import FenceRecord, Target
+from hamgr.fencing.fencer.runner import Run
+from hamgr.fencing.fencer.seen import Isolation
+from hamgr.fencing.fencer.topology import FencingConfig, LevelConfig
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.membership import MemberInfo
 from hamgr.store.values import Entry

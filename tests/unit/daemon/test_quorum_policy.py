@@ -8,7 +8,7 @@ from hamgr.clusterfile.load import load_yaml
 from hamgr.execd import quorum
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.shutdown import ShutdownRequest
-from hamgr.local.protocol import Call, Reply
+from hamgr.nodes.executor_protocol import Call, Reply
 
 FILE = """
 cluster: shop

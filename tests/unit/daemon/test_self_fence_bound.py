@@ -8,9 +8,9 @@ import pytest
 from hamgr.daemon.selffence.bound import bound_of, guard_options, may_live
 from hamgr.daemon.selffence.killer import GuardOptions, KillState
 from hamgr.daemon.settings import Settings, SettingsError
-from hamgr.fencer.reasons import reason
-from hamgr.fencer.records import Outcome, Target, new_record
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import Outcome, Target, new_record
+from hamgr.fencing.fencer.topology import LevelConfig
 
 
 def settings(mode, ttl="5s", **more):

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from hamgr.cli.connection import Target, web_settings
-from hamgr.controller.settings import ControllerSettings
+from hamgr.cluster.settings import ControllerSettings
 from hamgr.daemon import wiring
 from hamgr.daemon.selffence.bound import bound_of, guard_options
 from hamgr.daemon.settings import (

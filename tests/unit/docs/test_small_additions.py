@@ -48,12 +48,13 @@ def run(patched: Path, code: str) -> str:
     ("code", "printed"),
     [
         pytest.param(
-            "from hamgr.executor.registry import Registry; print(Registry().get('node-label').metadata.shortdesc)",
+            "from hamgr.resources.executor.registry import Registry; "
+            "print(Registry().get('node-label').metadata.shortdesc)",
             "Labels the node on which it runs",
             id="agent",
         ),
         pytest.param(
-            "from hamgr.fencer.level_table import cluster_file_levels; print('site' in cluster_file_levels())",
+            "from hamgr.fencing.fencer.level_table import cluster_file_levels; print('site' in cluster_file_levels())",
             "True",
             id="fencing level",
         ),
@@ -64,7 +65,7 @@ def run(patched: Path, code: str) -> str:
         ),
         pytest.param(
             "from fixtures.leader_world import World\n"
-            "from hamgr.controller.requests.handlers import RequestHandlers\n"
+            "from hamgr.leader.requests.handlers import RequestHandlers\n"
             "from hamgr.store.requests import Request\n"
             "world = World(); world.settle(); before = world.parts.transitions.changes\n"
             "handlers = RequestHandlers(world.parts, world.leader, None, None)\n"
@@ -82,7 +83,7 @@ def run(patched: Path, code: str) -> str:
         ),
         pytest.param(
             "from scheduler.cibs import Case, primitive, xml; from hamgr.cib.xml.document import load_xml\n"
-            "from hamgr.scheduler import schedule\n"
+            "from hamgr.resources.scheduler import schedule\n"
             "case = Case('', primitive('A'), set(),  options={'node-health-strategy': 'prefer-green'},"
             " attributes={'n1': {'#health-disk': 'yellow'}})\n"
             "print({a.node for a in schedule(load_xml(xml(case, ['A'])), 1).actions if a.task == 'start'})",

@@ -9,7 +9,7 @@ import hamgr
 from hamgr.api.codes import CODES, NOTICE, YES
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
-from hamgr.controller.pods.audit import Kind
+from hamgr.resources.pods.audit import Kind
 
 SOURCE = {path: path.read_text() for path in Path(hamgr.__file__).parent.rglob("*.py") if path.name != "codes.py"}
 

@@ -4,14 +4,14 @@ import pytest
 from fixtures.bound_claims import BOUND, refer_to
 from fixtures.protected_world import FilledCache
 
-from hamgr.adoption.resources import add_group, choose_agent
-from hamgr.adoption.workload import Workload
 from hamgr.cli.cluster_file import read_valid
 from hamgr.doctor.checks import CHECKS
 from hamgr.doctor.facts import Facts, Survey
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PV, PVC, SERVICE
 from hamgr.kube.rights import Right
-from hamgr.protection.fenceability import make_judge
+from hamgr.protect.workloads.fenceability import make_judge
+from hamgr.resources.adoption.resources import add_group, choose_agent
+from hamgr.resources.adoption.workload import Workload
 
 READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 IN_ZONE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "zone", "operator": "In", "values": ["n1"]}]}]}

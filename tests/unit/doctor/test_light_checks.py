@@ -8,10 +8,10 @@ from hamgr_sandbox.examples import EXAMPLES
 
 from hamgr.api.codes import look_up
 from hamgr.cli.cluster_file import read_valid
-from hamgr.cluster.light_profile import find_unsupported, warn_about_sets
 from hamgr.doctor.checks import CHECKS, check_nodes
 from hamgr.doctor.facts import Survey
 from hamgr.kube.objects import NODE
+from hamgr.resources.light_profile import find_unsupported, warn_about_sets
 from hamgr.store.config import StoreConfig
 
 

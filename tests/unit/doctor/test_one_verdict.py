@@ -17,8 +17,8 @@ from hamgr.cli.render.protected import explain
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.daemon.metrics import cluster_metrics
 from hamgr.doctor.preview import Preview
-from hamgr.fencer.devices.health import DeviceHealth
-from hamgr.fencer.topology import DeviceConfig
+from hamgr.fencing.fencer.devices.health import DeviceHealth
+from hamgr.fencing.fencer.topology import DeviceConfig
 from hamgr.kube.objects import NODE, POD, PV
 from hamgr.web.cluster_map import rows
 

@@ -8,7 +8,7 @@ from hamgr.api.incident import text_of
 from hamgr.doctor.facts import Survey
 from hamgr.doctor.platform import check_platform
 from hamgr.doctor.values import _suggest_deployments
-from hamgr.protection.replacement import describe_failover_price
+from hamgr.protect.workloads.replacement import describe_failover_price
 
 ALLOCATOR, SCHEDULER = "tke-eni-ipamd", "tke-eni-ip-scheduler"
 DB = "shop/deployment/db"

@@ -7,11 +7,11 @@ from hamgr.api.status import Finding
 from hamgr.api.verdict import Verdicts
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline
-from hamgr.controller.status.rehearsals import REQUESTS_PER_S, Budget
 from hamgr.doctor.next_pod import draft_next_pod
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.webhooks import POLICY
+from hamgr.leader.status.rehearsals import REQUESTS_PER_S, Budget
 
 FORBIDDEN = 'pods "db-1" is forbidden: '
 BY_POLICY = FORBIDDEN + "ValidatingAdmissionPolicy '{}' with binding 'b' denied request: {}"

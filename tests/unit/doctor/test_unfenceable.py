@@ -10,16 +10,16 @@ import pytest
 from fixtures.bound_claims import make_bound_claim, refer_to
 
 from hamgr.api.verdict import judge as judge_findings
-from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.fencing import Fencing
 from hamgr.doctor import fencing
 from hamgr.doctor.subject import Subject
-from hamgr.fencer.devices.health import UNFIT, DeviceHealth
-from hamgr.fencer.provable import LevelHealth
-from hamgr.fencer.topology import DeviceConfig, FencingConfig, LevelConfig, TopologyEntry
+from hamgr.fencing.fence_levels import fencing_config
+from hamgr.fencing.fencer.devices.health import UNFIT, DeviceHealth
+from hamgr.fencing.fencer.provable import LevelHealth
+from hamgr.fencing.fencer.topology import DeviceConfig, FencingConfig, LevelConfig, TopologyEntry
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, PV, PVC, Kind, Obj
-from hamgr.protection.fenceability import Fenceability
+from hamgr.protect.workloads.fenceability import Fenceability
 
 TRUSTED = {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "h"}}
 CEPH = {"csi": {"driver": "rbd.csi.ceph.com", "volumeHandle": "h"}}

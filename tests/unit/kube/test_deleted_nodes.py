@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from hamgr.kube import kubelets
-from hamgr.kube._deleted_nodes import dial_node
+from hamgr.kube.deleted_nodes import dial_node
 
 
 def make_node(address, ready="True"):

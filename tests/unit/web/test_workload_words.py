@@ -11,10 +11,10 @@ from fixtures.protected_world import DRIVER, READY, ProtectedWorld, make_volume
 from hamgr.alerts.message import format_line, message_of
 from hamgr.api.incidents import incidents
 from hamgr.api.status import FenceStatus, NodeStatus, WorkloadStatus
-from hamgr.controller.fencing.advice import describe_wait_for_node
-from hamgr.fencer.machine import _detach_proof
-from hamgr.fencer.records import Outcome, VolumeRef
-from hamgr.fencer.status_view import describe_end_for_workloads
+from hamgr.fencing.advice import describe_wait_for_node
+from hamgr.fencing.fencer.machine import _detach_proof
+from hamgr.fencing.fencer.records import Outcome, VolumeRef
+from hamgr.fencing.fencer.status_view import describe_end_for_workloads
 from hamgr.kube.objects import POD
 from hamgr.web import pages
 from hamgr.web.source import Record

@@ -18,9 +18,9 @@ from hamgr.api.exits import Exit
 from hamgr.cib import history
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import STATE, ClusterState, recorded
-from hamgr.fencer.history import FENCES, records_of
-from hamgr.fencer.records import FenceRecord
-from hamgr.local.protocol import PRESENT
+from hamgr.fencing.fencer.history import FENCES, records_of
+from hamgr.fencing.fencer.records import FenceRecord
+from hamgr.nodes.executor_protocol import PRESENT
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.membership import MEMBERS

@@ -21,9 +21,9 @@ from hamgr_agents.replication import drift
 from hamgr_agents.sql import Session
 from integration.agents.replication.test_prepare import donor, prepare, written
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.objects import SECRET
+from hamgr.resources.executor.agent import ActionContext
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]

@@ -8,7 +8,7 @@ from fixtures.replicated_set import ReplicatedSet
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.promotion import Damaged, Refused
 
-from hamgr.executor.replicas import ReplicaState
+from hamgr.resources.executor.replicas import ReplicaState
 
 pytestmark = needs_mariadb
 CRASHED = Damage("table app.m")

@@ -26,11 +26,11 @@ from hamgr_agents.replication import tending
 from hamgr_agents.replication.settings import report_host
 from hamgr_sandbox.disks import DiskStore
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.objects import POD, SECRET
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.sets import PROMOTED, Peer
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")]
 Databases = Callable[[int], list[Database]]

@@ -11,10 +11,10 @@ from fixtures.waiting import eventually, wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 
 from hamgr.api.status import REPLICA, NodeStatus, ResourceStatus, StatusDoc
-from hamgr.controller.status.replica_health import of_replicas
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.replicas import ReplicaStatus
+from hamgr.cib.ocf import Ocf
+from hamgr.leader.status.replica_health import of_replicas
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.replicas import ReplicaStatus
 
 pytestmark = needs_mariadb
 

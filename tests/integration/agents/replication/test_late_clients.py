@@ -11,9 +11,9 @@ from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication.late_clients import LONGEST_S, QUIET_S
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import UNPROMOTED, WAITS_FOR_ROUTING, Peer
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.sets import UNPROMOTED, WAITS_FOR_ROUTING, Peer
 
 pytestmark = needs_mariadb
 

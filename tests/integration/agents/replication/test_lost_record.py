@@ -6,7 +6,7 @@ from fixtures.replicated_set import started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.promotion import Refused
 
-from hamgr.executor.sets import read_primary
+from hamgr.resources.executor.sets import read_primary
 
 pytestmark = needs_mariadb
 LATER = set(range(100, 110))

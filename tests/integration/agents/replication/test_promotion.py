@@ -23,9 +23,9 @@ from hamgr_agents.replication.settings import INIT_FILE, replica_account
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import Barred
+from hamgr.resources.executor.agent import ActionContext, ActionResult
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]

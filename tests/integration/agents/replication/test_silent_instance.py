@@ -15,12 +15,12 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.steps import NotYet
 
-from hamgr.executor.agent import ActionContext
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, is_terminating, pod_name, uid_of
 from hamgr.kube.pods import has_run
+from hamgr.resources.executor.agent import ActionContext
+from hamgr.resources.executor.sets import PROMOTED, Peer
 
 TEMPLATE = {
     "spec": {

@@ -10,11 +10,11 @@ from fixtures.replicated_set import Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import writers
 
-import hamgr.adoption
-from hamgr.adoption.disk_pod import DiskReport
+import hamgr.resources.adoption
+from hamgr.resources.adoption.disk_pod import DiskReport
 
 pytestmark = needs_mariadb
-SCRIPT = Path(hamgr.adoption.__file__).with_name("disk_pod.sh").read_text()
+SCRIPT = Path(hamgr.resources.adoption.__file__).with_name("disk_pod.sh").read_text()
 SMALL = ("--no-defaults", "--innodb-buffer-pool-size=16M", "--innodb-log-file-size=16M")
 
 

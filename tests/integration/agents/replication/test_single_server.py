@@ -9,7 +9,7 @@ from hamgr_agents.set_agent import single_server
 from hamgr_agents.set_agent.single_server import judge_pod, judge_server
 from hamgr_agents.sql import Session
 
-from hamgr.executor.ocf import Ocf
+from hamgr.cib.ocf import Ocf
 
 pytestmark = needs_mariadb
 

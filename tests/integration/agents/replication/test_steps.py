@@ -24,9 +24,9 @@ from hamgr_agents.replication.steps import (
 )
 from hamgr_agents.replication.view import look
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.cib.ocf import Ocf
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import PROMOTED, Peer
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]

@@ -17,13 +17,13 @@ from hamgr_agents.replication.instance_pod import EMPTY, NOBODY, PREPARE
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.set_agent.parameters import replica_user_of
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import NotFound, Unavailable
 from hamgr.kube.objects import POD, PVC, Kind
 from hamgr.kube.pods import judge_pod
 from hamgr.kube.volumes import claims_of
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, Peer
 
 TEMPLATE = {
     "spec": {

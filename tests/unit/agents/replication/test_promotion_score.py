@@ -20,12 +20,12 @@ from hamgr_agents.replication.sidecar import Summary
 from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.start import _choose_donors
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
-from hamgr.executor.registry import Registry
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, Peer
+from hamgr.cib.ocf import Ocf
 from hamgr.kube.claim_marks import Marks
 from hamgr.kube.errors import NotFound
+from hamgr.resources.executor.agent import ActionContext, ActionResult
+from hamgr.resources.executor.registry import Registry
+from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, Peer
 
 MASTER, REPLICA = Peer("db:0", 0, "n1", PROMOTED), Peer("db:1", 1, "n2", UNPROMOTED)
 RECORD = SetRecord(0, 1, frozenset({1}))

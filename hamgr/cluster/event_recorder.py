@@ -1,0 +1,95 @@
+"""What the leader tells the world as it goes: each thing once, to the log and to the cluster's event log in etcd."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Any
+
+import structlog
+
+from hamgr.api.events import WORKLOAD_EVENTS, Event
+from hamgr.cluster.state import WriteQueue
+from hamgr.masking import READ
+from hamgr.store.eventlog import EventLog
+
+_MOST_WAITS = 200
+
+log = structlog.get_logger("hamgr.leader")
+
+
+class EventRecorder:
+    """Writes events; they reach etcd with the journal. Used by the control thread alone."""
+
+    def __init__(self, journal: WriteQueue, events: EventLog | None, now: Callable[[], float]) -> None:
+        """now: seconds since the epoch. Raises StoreUnavailable: the log is read here."""
+        self._journal = journal
+        self._events = events
+        self._now = now
+        self._held: list[Event] | None = None  # of a transition that is tried again; None: there is none
+        kept = [] if events is None else list(map(Event.from_value, events.take_over()))
+        self._before = {event.text for event in kept if event.level == "warning"}
+        self.workload_events = [event for event in kept if event.code in WORKLOAD_EVENTS]
+        self.inherited = kept
+        # These date the outages of protected workloads.
+        self.losses: dict[str, Event] = {}  # of the nodes that are lost now
+        self.waits: deque[Event] = deque(maxlen=_MOST_WAITS)  # each time that a silent node got time to return
+        for event in kept:
+            self._note_node(event)
+
+    def _note_node(self, event: Event) -> None:
+        if event.code == "node" and event.level == "warning":
+            self.losses[event.node] = event
+        elif event.code == "node":
+            self.losses.pop(event.node, None)
+        elif event.code == "node_awaited":
+            self.waits.append(event)
+
+    def has_warned(self, text: str) -> bool:
+        """Whether an earlier leader has told this, and it is still in the log."""
+        return READ.masked(text) in self._before
+
+    def emit(
+        self, code: str, text: str, *, level: str = "info", node: str = "", resource: str = "", **data: Any
+    ) -> None:
+        """Tell one thing: a code with its data for programs, a sentence for people."""
+        at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        if "reason" in data:
+            data["reason"] = READ.masked(data["reason"])
+        event = Event(at, code, READ.masked(text), level, node, resource, data)
+        self._note_node(event)
+        if self._held is not None and _is_routine(event):
+            self._held = None if code == "transition_ended" else [*self._held, event]
+            return
+        held, self._held = self._held or [], None
+        for each in (*held, event):
+            self._write(each)
+
+    def hold_back(self) -> None:
+        """The next transition is the last one over again: it is told only if something else is before it has ended.
+
+        A refused promotion is tried every two seconds, and would drive its own cause out of the log within minutes."""
+        self._held = []
+
+    def _write(self, event: Event) -> None:
+        where = drop_empty(node=event.node, resource=event.resource)
+        getattr(log, event.level)(event.code, text=event.text, **where, **event.data)
+        if self._events is None:
+            return
+        puts, deletes = self._events.stage(event.to_value())
+        for key, value in puts.items():
+            self._journal.put(key, value)
+        for key in deletes:
+            self._journal.delete(key)
+
+
+def _is_routine(event: Event) -> bool:
+    """Whether a transition tells it even when nothing comes of it."""
+    is_notice = event.code == "operation" and event.data.get("task") == "notify" and event.level == "info"
+    return is_notice or event.code in ("transition", "decision", "transition_ended")
+
+
+def drop_empty(**values: Any) -> dict[str, Any]:
+    """Those that say something: not empty, not 0."""
+    return {name: value for name, value in values.items() if value}

@@ -1,1 +1,0 @@
-"""The designated controller's loop: observe, record, schedule, execute."""

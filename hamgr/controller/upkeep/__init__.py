@@ -1,1 +1,0 @@
-"""Looks after what a failover itself depends on: etcd and the CSI attacher."""

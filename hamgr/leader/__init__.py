@@ -1,0 +1,1 @@
+"""What the elected hamgrd does: its loop, its term of leadership, the requests that it answers, and the status."""

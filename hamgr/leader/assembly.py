@@ -1,0 +1,319 @@
+"""Creates the leader of a session. This is the one place that connects nodes, fencing, resources and protect."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from hamgr.api.status import Finding
+from hamgr.cluster.cluster import Cluster
+from hamgr.cluster.event_recorder import EventRecorder
+from hamgr.cluster.settings import ControllerSettings
+from hamgr.cluster.state import SETS, STATE, TEMPLATES, ClusterState, WriteQueue
+from hamgr.fencing.fencer.history import EtcdRecords
+from hamgr.fencing.fencer.records import FenceRecord, Target
+from hamgr.fencing.fences import Fences
+from hamgr.fencing.guard import FenceGuard
+from hamgr.fencing.held import HeldFences
+from hamgr.fencing.local_targets import add_local_resources
+from hamgr.fencing.machine_facts import WatchedMachines
+from hamgr.fencing.machine_starts import MachineStarts
+from hamgr.kube.gateway import Kube
+from hamgr.kube.occupancy import Occupancy
+from hamgr.leader.announcements import Announcements
+from hamgr.leader.background import Background
+from hamgr.leader.deps import ControllerDeps
+from hamgr.leader.events import Event, FenceChanged, Loop, OperationEnded, StoreChanged
+from hamgr.leader.fence_targets import FenceTargets
+from hamgr.leader.round import Leader
+from hamgr.nodes.disk_timing import DiskTiming
+from hamgr.nodes.executors import Executors
+from hamgr.nodes.handover_clock import HandoverClock
+from hamgr.nodes.node_monitor import NodeMonitor
+from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.silent_nodes import SilentNodes
+from hamgr.protect.failover.permission import Permission
+from hamgr.resources.disks.disks import Disks
+from hamgr.resources.engine import ResourceEngine
+from hamgr.resources.execution.local.link import ExecutorLink
+from hamgr.resources.executor.executor import Executor
+from hamgr.resources.planner.background import BackgroundPlanner
+from hamgr.resources.planner.placement.assembly import Assembler
+from hamgr.resources.round.witnesses import Witnesses
+from hamgr.resources.standby.fence_survivors import list_parked_successors
+from hamgr.resources.standby.parking import Parking
+from hamgr.resources.state.peers import Peers
+from hamgr.resources.transition.current import Transitions
+from hamgr.store.eventlog import EventLog
+from hamgr.store.leadership import Leadership
+from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
+from hamgr.store.shared import StoredRecord
+from hamgr.store.values import Snapshot
+from hamgr.threads.apart import Submit
+
+
+@dataclass(frozen=True, slots=True)
+class Past:
+    """What earlier leaders have left in etcd. snapshots: by prefix; fences: oldest first, read from `records`."""
+
+    snapshots: Mapping[str, Snapshot]
+    records: EtcdRecords
+    fences: Sequence[FenceRecord]
+
+
+@dataclass(frozen=True, slots=True)
+class Assembly:
+    """The leader, and those of its helpers that the session needs too. permission: None without Kubernetes."""
+
+    leader: Leader
+    guard: FenceGuard
+    parking: Parking
+    permission: Permission | None
+
+
+def assemble_leader(
+    settings: ControllerSettings,
+    deps: ControllerDeps,
+    leadership: Leadership,
+    past: Past,
+    background: Background,
+    loop: Loop,
+    rehearsed: dict[str, tuple[Finding, ...]],
+    *,
+    submit_plan: Submit,
+    submit_question: Submit,
+) -> Assembly:
+    """Nothing of it has an effect yet. Raises StoreError.
+
+    submit_plan: runs the planner for a decision. submit_question: runs it for anything that can wait.
+    """
+    post, catalog, clock, now, cluster_name = loop.post, deps.catalog, deps.clock, deps.now, deps.executor_deps.cluster
+    listeners = [*deps.listeners, background.kube_events.take, *([] if deps.alerts is None else [deps.alerts.tell])]
+    writes = WriteQueue(leadership, Announcements(past.snapshots[STATE], listeners, deps.now))
+    recorder = EventRecorder(writes, EventLog(deps.store, leadership, deps.store.limits.events), deps.now)
+    cluster_state = ClusterState(writes)
+    cluster_state.load(past.snapshots[STATE])
+    cluster = Cluster(cluster_state, settings.node, now, Assembler(settings.node).assemble)
+    observations = NodeObservations(
+        past.snapshots[MEMBERS],
+        deps.cache,
+        deps.leases,
+        deps.clock,
+        past.snapshots[PROMISES],
+        past.snapshots[GOODBYES],
+        deps.kubelets,
+        past.snapshots[HOSTS],
+        deps.notice,
+        lambda: deps.store.limits.grace_s if deps.store.delay_s() else 0.0,
+    )
+    executors, transitions = Executors(), Transitions()
+    peers = Peers(deps.cache, cluster_name, now)
+    executor = _make_executor(settings, deps, leadership, background.kube, loop, observations, peers)
+    link = ExecutorLink(
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        transitions,
+        executor,
+        deps.registry,
+        now,
+        deps.store,
+        leadership,
+        lambda *changed: post(StoreChanged(*changed)),
+    )
+    background.closing.callback(link.close)
+
+    read_occupancy = Occupancy if deps.cache is None else deps.cache.read_occupancy
+    disks = Disks(
+        cluster_name,
+        cluster,
+        cluster_state,
+        now,
+        deps.cache,
+        background.workloads,
+        lambda: background.deleted_namespaces.names,
+    )
+    timing = DiskTiming(
+        cluster,
+        cluster_state,
+        clock,
+        now,
+        deps.cache,
+        disks.list_used_claims,
+        catalog.list_claims if catalog else lambda _: (),
+    )
+    silent_nodes = SilentNodes(cluster, cluster_state, observations, recorder, clock, timing)
+    permission = Permission(settings, cluster, cluster_state, observations, rehearsed, catalog) if catalog else None
+    describe_protected = permission.describe_protected if permission else lambda _: ()
+    targets = FenceTargets(
+        cluster,
+        cluster_state,
+        observations,
+        now,
+        describe_protected,
+        partial(list_parked_successors, cluster, transitions),
+    )
+    guard = FenceGuard(
+        cluster, cluster_state, observations, silent_nodes.awaited, now, deps.store, deps.cache, disks.holding_fence
+    )
+    fences = _make_fences(
+        settings, cluster, cluster_state, observations, executors, deps, past, background, guard, targets, post
+    )
+    held_fences = HeldFences(fences, recorder)
+    node_monitor = NodeMonitor(
+        settings,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        clock,
+        fences,
+        silent_nodes,
+        Witnesses(settings, cluster, cluster_state, recorder, transitions, executor, deps.registry, peers, clock),
+        catalog,
+        loop.settled,
+    )
+    parking = Parking(
+        cluster_name,
+        cluster,
+        cluster_state,
+        observations,
+        transitions,
+        executor,
+        deps.registry,
+        read_occupancy,
+        clock,
+        fences,
+        deps.cache,
+        submit_question,
+        background.workloads.known,
+    )
+    resources = ResourceEngine(
+        settings,
+        cluster_name,
+        leadership.id,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        recorder,
+        transitions,
+        BackgroundPlanner(submit_plan, clock),
+        executor,
+        deps.registry,
+        peers,
+        deps.store.config.in_kubernetes,
+        catalog.has_workloads if catalog else bool,
+        read_occupancy,
+        link.advance,
+        loop.wake,
+        clock,
+        now,
+        fences,
+        held_fences,
+        disks,
+        timing,
+        shows_life=node_monitor.shows_life,
+        standbys=parking,
+        end_pod=background.endings.end,
+    )
+    leader = Leader(
+        settings,
+        cluster,
+        cluster_state,
+        observations,
+        executors,
+        recorder,
+        catalog,
+        catalog.has_workloads if catalog else bool,
+        clock,
+        now,
+        fences,
+        held_fences,
+        targets,
+        timing,
+        node_monitor,
+        resources,
+    )
+    return Assembly(leader, guard, parking, permission)
+
+
+def _make_executor(
+    settings: ControllerSettings,
+    deps: ControllerDeps,
+    leadership: Leadership,
+    kube: Kube | None,
+    loop: Loop,
+    observations: NodeObservations,
+    peers: Peers,
+) -> Executor:
+    post = loop.post
+    deps.registry.begin_term()
+    return Executor(
+        deps.registry,
+        lambda result: post(OperationEnded(result)),
+        replace(
+            deps.executor_deps,
+            kube=kube,
+            host=observations.host,
+            peers=peers.of,
+            orders=peers.orders_for,
+            record=lambda resource: StoredRecord(deps.store, leadership, SETS + resource),
+            templates=lambda instance: StoredRecord(
+                deps.store, leadership, TEMPLATES + instance, lambda *changed: post(StoreChanged(*changed))
+            ),
+        ),
+        workers=settings.workers,
+        clock=deps.clock,
+        may_act=leadership.valid,
+        may_begin=lambda: not loop.is_busy(),
+    )
+
+
+def _make_fences(
+    settings: ControllerSettings,
+    cluster: Cluster,
+    cluster_state: ClusterState,
+    observations: NodeObservations,
+    executors: Executors,
+    deps: ControllerDeps,
+    past: Past,
+    background: Background,
+    guard: FenceGuard,
+    targets: FenceTargets,
+    post: Callable[[Event], None],
+) -> Fences:
+    """The fences of a session, those among them that earlier leaders have begun."""
+    records = past.records
+    power_fence, starts = settings.power_fence, MachineStarts(deps.clock)
+    machines = (
+        None
+        if power_fence is None or deps.cache is None
+        else WatchedMachines(settings, cluster_state, observations, deps.cache, starts)
+    )
+
+    def describe(node: str) -> Target:
+        machine = machines.find_machine(node) if machines else ""
+        return replace(add_local_resources(cluster, observations, executors, targets.node(node)), machine=machine)
+
+    return Fences(
+        lambda config: deps.fencer(
+            config,
+            records,
+            lambda record: post(FenceChanged(record)),
+            HandoverClock(deps.store, observations.lost_for_s).lost_for_s,
+            observations.kubelet_lives,
+            background.gate,
+            *([machines] if machines else []),
+        ),
+        past.fences,
+        guard=guard,
+        describe=describe,
+        boots=observations.boots,
+        rejoin=background.rejoin,
+        fence_cleanup=background.fence_cleanup,
+        power_fence=power_fence,
+        starts=starts,
+    )

@@ -1,0 +1,220 @@
+"""Why a resource is down or a set has no master, out of the scheduler's accounts, and what ends that. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from hamgr.api.status import (
+    Ban,
+    FailedAction,
+    ResourceStatus,
+    StatusDoc,
+)
+from hamgr.cib.instances import base_of
+from hamgr.cib.scores import INFINITY
+from hamgr.cib.transition import Reason
+from hamgr.leader.status.leaves import database_of, instances_of, is_down
+from hamgr.resources.scheduler.output import sentences
+from hamgr.resources.scheduler.output.explain import Account, Candidate
+
+
+def awaited_master(account: Account | None) -> str:
+    """The clone with whose promoted instance it has to run, and that is not going to have one; empty: none."""
+    steps = (step for candidate in (account.candidates if account else ()) for step in vetoes(candidate))
+    lacking = (step.data for step in steps if step.code == "with-primary" and not step.data["where"])
+    return next((str(data["primary"]) for data in lacking if data.get("role") == "Promoted"), "")
+
+
+def asked_for(top: ResourceStatus, leaf: ResourceStatus, account: Account | None) -> str:
+    """Who has asked for a resource to be stopped, and how that ends; empty: nobody has."""
+    if circumstance(account, "stop-all-resources"):
+        return "stop-all-resources is set in the cluster file"
+    if top.disabled or leaf.disabled:
+        name = base_of(top.id if top.disabled else leaf.id)
+        return f"{name} is disabled; `hamgr enable {name}`, or its target-role in the cluster file, lets it run"
+    return ""
+
+
+def needed_by(account: Account) -> set[str]:
+    """The names of what keeps it from running, by an order or a colocation."""
+    first = {line.blocked_by for line in account.changes if line.blocked_by}
+    steps = (step for candidate in account.candidates for step in vetoes(candidate) if step.code == "with-primary")
+    return {base_of(name) for name in (*first, *(str(step.data.get("primary", "")) for step in steps))}
+
+
+def circumstance(account: Account | None, code: str) -> Reason | None:
+    """The first of that kind that is in its account."""
+    return next((reason for reason in (account.circumstances if account else ()) if reason.code == code), None)
+
+
+def depends(leaf: ResourceStatus, down: list[ResourceStatus], accounts: Mapping[str, Account]) -> bool:
+    """Whether it is down because another one of those that are down is."""
+    account = accounts.get(leaf.id)
+    if account is None or leaf.disabled:
+        return False
+    return bool(needed_by(account) & {base_of(other.id) for other in down if other is not leaf})
+
+
+# What keeps a resource as a whole from running, the weightiest first, and what ends that.
+_HELD = {
+    "blocked": "find out why under Failed Resource Actions, fix it, then `hamgr cleanup {resource}`",
+    "maintenance-mode": "`hamgr maintenance off`",
+    "node-maintenance": "`hamgr maintenance off {node}`",
+    "unmanaged": "`hamgr manage {resource}`, or is-managed in the cluster file",
+    "no-fence-device": "add a `fencing` section to the cluster file",
+    "no-quorum": "bring etcd's members back",
+    "ticket": "`hamgr ticket grant {ticket}`",
+    "locked": "bring that node back, or `hamgr cleanup {resource}`",
+    "pending": "`hamgr events -f` shows the progress",
+}
+
+
+def why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> str:
+    """The weightiest cause, as a clause. account: None while the scheduler has not answered."""
+    if account is None:
+        return f"the cause is still being computed; `hamgr simulate --live --why {leaf.id}` shows it now"
+    if held := _why_held(account):
+        return held
+    if clone := awaited_master(account):
+        return f"it waits until an instance of {clone} is promoted"
+    for line in account.changes:
+        if line.blocked:
+            return (
+                f"it cannot be started, because {sentences.cause(line.reason)}"
+                if line.reason
+                else "its start is blocked"
+            )
+    failure = circumstance(account, "failed")
+    barred = any(True for candidate in account.candidates for _ in _barriers(candidate, {}))
+    if failure is not None and not account.next_node and not barred:
+        advice = f"fix the cause, then `hamgr cleanup {leaf.id}`"
+        return f"{_clause(sentences.circumstance(failure))} ({advice})"
+    if account.next_node:
+        return f"its start on {account.next_node} is waiting: `hamgr events -f` shows why"
+    return nowhere(leaf.id, account, doc.failed, doc.bans)
+
+
+def _why_held(account: Account) -> str:
+    """What keeps a resource as a whole from being started or promoted, and what ends that; empty: nothing does."""
+    for code, advice in _HELD.items():
+        reason = circumstance(account, code)
+        if code == "pending" and _has_no_place(account):
+            continue  # what is still under way changes nothing about that
+        if reason is not None:
+            resource = base_of(str(reason.data.get("whole", account.resource)))
+            helps = advice.format(resource=resource, node=reason.node or "NODE", ticket=reason.data.get("ticket"))
+            return f"{_clause(sentences.circumstance(reason))} ({helps})"
+    return ""
+
+
+def _has_no_place(account: Account) -> bool:
+    """Whether every node is out of the question for it, by a ban say."""
+    found = account.candidates
+    return bool(found) and all(candidate.unfit or vetoes(candidate) for candidate in found)
+
+
+def _clause(sentence: str) -> str:
+    """A sentence as the part of another one."""
+    text = sentence.removesuffix(".")
+    return text[0].lower() + text[1:]
+
+
+def why_unpromoted(top: ResourceStatus, doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
+    """Instance by instance, each by the name of its database; those that run come first."""
+    said: dict[str, list[str]] = {}
+    for parts in sorted(instances_of(top), key=lambda parts: any(map(is_down, parts))):
+        if all(part.id in accounts for part in parts) and (why := _why_not_promoted(parts, doc, accounts)):
+            said.setdefault(why, []).append(database_of(parts).id)
+    return ". ".join(f"{', '.join(names)}: {why}" for why, names in said.items()) or f"`hamgr why {top.id}` says why"
+
+
+def _why_not_promoted(parts: list[ResourceStatus], doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
+    database = database_of(parts)
+    if held := next(filter(None, (_why_held(accounts[part.id]) for part in parts)), ""):
+        return held
+    if down := next(filter(is_down, parts), None):
+        why = asked_for(down, down, accounts[down.id]) or why_down(down, accounts[down.id], doc)
+        return f"{'it' if is_down(database) else base_of(down.id)} is down: {why}"
+    for reason in accounts[database.id].unpromotable[-1:]:
+        constraint = str(reason.data.get("constraint", ""))
+        if constraint.startswith("cli-"):
+            banned = next((ban.resource for ban in doc.bans if ban.constraint == constraint), base_of(database.id))
+            return f"the role was banned from {reason.node} (`hamgr clear {banned}`)"
+        said = f" ({database.note})" if database.note and not constraint else ""
+        return f"{_clause(sentences.circumstance(reason))}{said}"
+    return ""
+
+
+def nowhere(
+    resource: str, account: Account, failed: Iterable[FailedAction], bans: Iterable[Ban], *, without: str = ""
+) -> str:
+    """Node by node, what keeps a resource from running, and what to do about it; `without` is not told of."""
+    found = {ban.constraint: ban for ban in bans}
+    said: dict[str, list[str]] = {}
+    advice = {}
+    errors = {entry.node: entry for entry in failed if entry.resource == resource.partition(":")[0]}
+    for candidate in account.candidates:
+        if candidate.node == without:
+            continue
+        barriers = list(_barriers(candidate, found))
+        error = errors.get(candidate.node)
+        because = (
+            f" ({error.task}: {error.reason})" if error is not None and error.reason and not candidate.unfit else ""
+        )
+        why = " and ".join(dict.fromkeys(barriers)) or (
+            "it is not allowed there" if candidate.score < 0 else "no constraint excludes it"
+        )
+        said.setdefault(f"{why}{because}", []).append(candidate.node)
+        advice.update(dict.fromkeys(_advice(resource, candidate, found)))
+    if not said:
+        return "there is no other node" if without else "the cluster file allows it on no node"
+    told = "; ".join(f"{', '.join(sorted(nodes))}: {why}" for why, nodes in said.items())
+    return told + (f" ({', '.join(advice)})" if advice else "")
+
+
+def vetoes(candidate: Candidate) -> list[Reason]:
+    """The steps each of which alone keeps a resource off that node."""
+    return [step for step in candidate.steps if sentences.change(step) <= -INFINITY]
+
+
+def _barriers(candidate: Candidate, found: Mapping[str, Ban]) -> Iterator[str]:
+    """found: the bans by their constraints; hamgr's own say what they are about."""
+    if candidate.unfit:
+        yield sentences.UNFIT[candidate.unfit]
+        return
+    for step in vetoes(candidate):
+        if str(step.data.get("constraint", "")).startswith("cli-"):
+            yield "it was moved or banned from there"
+        elif (ban := found.get(str(step.data.get("constraint", "")))) and ban.why:
+            yield ban.why
+        else:
+            yield sentences.step(step).removesuffix(" (then: hamgr cleanup)")
+
+
+_UNFIT_ADVICE = {
+    "standby": "`hamgr unstandby {node}`",
+    "maintenance": "`hamgr maintenance off {node}`",
+    "offline": "bring {node} back",
+}
+
+MEND = "fix the cause, then `hamgr cleanup {resource}`"
+
+TRIED_AGAIN = f"{MEND}; otherwise it is retried after its failure-timeout"
+
+_STEP_ADVICE = {
+    **dict.fromkeys(("failed-stop", "masked-probe-failure"), MEND),
+    **dict.fromkeys(("fatal-error", "hard-error", "migration-threshold", "on-fail-migrate"), TRIED_AGAIN),
+}
+
+
+def _advice(resource: str, candidate: Candidate, found: Mapping[str, Ban]) -> Iterator[str]:
+    if candidate.unfit in _UNFIT_ADVICE:
+        yield _UNFIT_ADVICE[candidate.unfit].format(node=candidate.node)
+    if candidate.unfit:
+        return
+    for step in vetoes(candidate):
+        constraint = str(step.data.get("constraint", ""))
+        if constraint.startswith("cli-"):  # a group's ban is cleared by the group's name
+            yield f"`hamgr clear {found[constraint].resource if constraint in found else base_of(resource)}`"
+        elif step.code in _STEP_ADVICE:
+            yield _STEP_ADVICE[step.code].format(resource=resource)

@@ -1,0 +1,215 @@
+"""Whom a member hears, and since when not: bookkeeping on values; every time comes in with the call.
+
+A listener that stood still, or was cut off, has missed what was said: silence counts only from when it listens again.
+A member that hears nobody says so, and counts as silent since then: it could not serve a client either.
+In a large cluster a member hears only its peers on the ring; the leader learns of the others from reports.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from math import inf, isfinite
+
+from hamgr.nodes.heartbeat.message import Heartbeat
+from hamgr.nodes.heartbeat.ring import Ring
+
+INTERVAL_S = 0.25
+"""Each member sends a heartbeat, and reads those of the others, so often."""
+SUSPECT_S = 0.6
+"""A member that was not heard for so long is asked, and reported to the others."""
+_STOOD_STILL_S = 1.0
+_REPORTS_LAST_S = 1.0
+_FORGET_S = 60.0  # then a process with a lower number is believed as well: etcd was restored from a backup
+
+
+@dataclass(frozen=True, slots=True)
+class _Heard:
+    """at: when it was read; lived_at: when its sender lived for certain, since it came after that."""
+
+    beat: Heartbeat
+    at: float
+    lived_at: float
+    expected_since: float = -inf
+
+    @property
+    def deaf_s(self) -> float:
+        """For how long its sender had heard nobody."""
+        return self.beat.silent.get(self.beat.node, 0.0)
+
+
+class Hearing:
+    """What one member has heard of the others. Thread-safe; times are monotonic seconds."""
+
+    def __init__(self, node: str, id: str, boot_id: str, incarnation: int, address: str) -> None:
+        """Who this member is, as its own heartbeats say it."""
+        self._me = Heartbeat(node, id, boot_id, incarnation, 0, address)
+        self._lock = threading.Lock()
+        self._heard: dict[str, _Heard] = {}
+        self._addresses: dict[str, str] = {}
+        self._ring = Ring([node])
+        self._reported: dict[str, float] = {}
+        self._peers: frozenset[str] = frozenset()
+        self._looked = self._listening_since = float("-inf")
+
+    def introduce(self, addresses: Iterable[tuple[str, str]]) -> None:
+        """The members that there are, (node, address) each: who is heard of nowhere else is forgotten."""
+        with self._lock:
+            known = {node: address for node, address in addresses if node != self._me.node and address}
+            heard = {node: found for node, found in self._heard.items() if self._looked - found.at < _FORGET_S}
+            if not self._ring.is_full_mesh:  # former members must not take the places of live peers
+                heard = {n: found for n, found in heard.items() if n in known or self._silent_s(found) < SUSPECT_S}
+            self._heard = heard
+            self._addresses = known | {node: found.beat.address for node, found in heard.items()}
+            self._arrange_ring()
+
+    def _arrange_ring(self) -> None:
+        self._ring = Ring([self._me.node, *self._addresses])
+        before, self._peers = self._peers, self._ring.find_peers(self._me.node)
+        for node in self._peers - before:  # it owed us no heartbeats until now
+            if found := self._heard.get(node):
+                self._heard[node] = replace(found, expected_since=self._looked)
+
+    def addresses(self, leader: str = "") -> tuple[str, ...]:
+        """To whom heartbeats are sent: the peers, and the leader while there is a silence to report."""
+        with self._lock:
+            receivers = self._peers | {leader} if self._me.silent else self._peers
+            return tuple(address for node, address in self._addresses.items() if node in receivers)
+
+    @property
+    def is_full_mesh(self) -> bool:
+        return self._ring.is_full_mesh
+
+    def list_members(self) -> set[str]:
+        """Return all known members, including this one."""
+        with self._lock:
+            return {self._me.node, *self._addresses}
+
+    def is_distant(self, node: str) -> bool:
+        """Whether a member sends its heartbeats to others only."""
+        return node in self._addresses and node not in self._peers
+
+    def find_voters(self, node: str, others: Collection[str]) -> Collection[str]:
+        """Return who decides on a node's silence: the other nodes, or in a large cluster its peers and this member."""
+        return others if self.is_full_mesh else self._ring.find_peers(node) | {self._me.node}
+
+    def address_of(self, node: str) -> str:
+        """Where a member takes heartbeats; empty: not known."""
+        return self._addresses.get(node, "")
+
+    def note(self, beat: Heartbeat, at: float, asked_at: float | None = None) -> bool:
+        """Take a heartbeat; False when it is none of another member's, or no later one than the last.
+
+        asked_at: when the question was put that it answers; None: it came by itself.
+        """
+        with self._lock:
+            last = self._heard.get(beat.node)
+            if beat.node == self._me.node:
+                return False
+            if last is not None and beat.number <= last.beat.number and at - last.at < _FORGET_S:
+                return False
+            self._heard[beat.node] = _Heard(beat, at, self._looked if asked_at is None else asked_at)
+            is_new = beat.node not in self._addresses
+            self._addresses[beat.node] = beat.address
+            if is_new:
+                self._arrange_ring()
+            return True
+
+    def listened(self, now: float) -> None:
+        """All heartbeats that had arrived by now were noted."""
+        with self._lock:
+            if now - self._looked > _STOOD_STILL_S:
+                self._listening_since = now
+            self._looked = now
+            self._reported = self._collect_reports()
+
+    def listen_anew(self) -> None:
+        """Count silence only from now. This member was cut off, so what it has not heard says nothing of the others."""
+        with self._lock:
+            self._listening_since = self._looked
+
+    @property
+    def listening_since(self) -> float:
+        return self._listening_since
+
+    def next_beat(self) -> Heartbeat:
+        """What is to be sent now."""
+        with self._lock:
+            me, missed = self._me, self._missed()
+            self._me = Heartbeat(me.node, me.id, me.boot_id, me.incarnation, me.sequence + 1, me.address, missed)
+            return self._me
+
+    def _missed(self) -> dict[str, float]:
+        """A member that hears nobody may be deaf, so it names only itself.
+
+        Any packet ends that, or two members that had both been deaf would stay so.
+        """
+        gaps = (self._count_since(found, found.at) for node, found in self._heard.items() if node in self._peers)
+        if (deaf_s := min(gaps, default=0.0)) >= SUSPECT_S:
+            return {self._me.node: round(deaf_s, 2)}
+        silent = self._measure_peers()
+        missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}
+        return {} if len(missed) == len(silent) else missed
+
+    def _measure_peers(self) -> dict[str, float]:
+        return {node: self._silent_s(found) for node, found in self._heard.items() if node in self._peers}
+
+    def _collect_reports(self) -> dict[str, float]:
+        """Return the longest silence reported just now for each distant member."""
+        reported: dict[str, float] = {}
+        for found in (each for each in self._heard.values() if self._looked - each.at < _REPORTS_LAST_S):
+            for node in filter(self.is_distant, found.beat.silent):
+                reported[node] = max(found.beat.silent[node], reported.get(node, 0.0))
+        return reported
+
+    def _measure(self, node: str) -> float | None:
+        found = self._heard.get(node)
+        if not self.is_distant(node):
+            return None if found is None else self._silent_s(found)
+        return min(self._reported.get(node, 0.0), inf if found is None else self._silent_s(found))
+
+    def suspects(self) -> tuple[str, ...]:
+        """The members that were heard and are not any more."""
+        with self._lock:
+            return tuple(
+                node for node in {**self._heard, **self._reported} if (self._measure(node) or 0.0) >= SUSPECT_S
+            )
+
+    def silent_s(self, node: str) -> float | None:
+        """For how long we, or a distant member's peers, have listened and heard nothing; None: it was never heard."""
+        with self._lock:
+            return self._measure(node)
+
+    def silences(self) -> dict[str, float]:
+        """`silent_s` of each peer that was ever heard."""
+        with self._lock:
+            return self._measure_peers()
+
+    def _silent_s(self, found: _Heard) -> float:
+        return self._count_since(found, found.at - found.deaf_s)
+
+    def _count_since(self, found: _Heard, at: float) -> float:
+        return max(0.0, self._looked - max(at, found.expected_since, self._listening_since))
+
+    def lived_at(self, node: str) -> float | None:
+        """The latest moment at which a member lived and was reached; None: no heartbeat of it says."""
+        with self._lock:
+            found = self._heard.get(node)
+            return found.lived_at - found.deaf_s if found is not None and isfinite(found.lived_at) else None
+
+    def last_heard(self, node: str, id: str) -> float | None:
+        """When the process that has this member key was last heard; None: never, it may not be able to tell us."""
+        with self._lock:
+            found = self._heard.get(node)
+            return found.at - found.deaf_s if found is not None and found.beat.id == id else None
+
+    def reporters(self, node: str, silence_s: float) -> frozenset[str]:
+        """Who else says, in a heartbeat of just now, that it has not heard a member for so long."""
+        with self._lock:
+            return frozenset(
+                other
+                for other, found in self._heard.items()
+                if other != node and self._looked - found.at < _REPORTS_LAST_S
+                if found.beat.silent.get(node, 0.0) >= silence_s
+            )

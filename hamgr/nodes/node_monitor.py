@@ -1,0 +1,263 @@
+"""Gathers what is seen of every node in each round, and has `verdict.py` judge which nodes are up."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from hamgr.api.status import Finding
+from hamgr.cluster.cluster import Cluster
+from hamgr.cluster.membership import UP, MembershipState
+from hamgr.cluster.settings import ControllerSettings
+from hamgr.cluster.state import ClusterState
+from hamgr.nodes.executors import Executors
+from hamgr.nodes.node_life import NodeLife, read_node_life
+from hamgr.nodes.node_set import WATCHED_ONLY
+from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.silent_nodes import SilentNodes
+from hamgr.nodes.verdict import Limits, NodeView, judge_all
+
+_ASK_AGAIN_S = 1.0
+_WARN_LATE_S = 1.0  # a busy kubelet renews its Lease a little late
+
+
+@dataclass(frozen=True, slots=True)
+class _Unconfirmed:
+    """The record of a node that has lost its hamgrd and is only presumed alive. Its existence is all that it says."""
+
+
+class NodeFences(Protocol):
+    """What the fences mean for a node's state. `hamgr.fencing.fences.Fences` implements this."""
+
+    def follow_fenced_nodes(self, fenced: Iterable[str], returning: Iterable[str]) -> None: ...
+
+    def cleared(self, node: str) -> bool: ...
+
+    def is_fencing(self, node: str) -> bool: ...
+
+    def is_taking_node(self, node: str) -> bool: ...
+
+    def find_switch_off(self, node: str) -> SwitchOff | None: ...
+
+
+class SwitchOff(Protocol):
+    """A fence that has proved a node off."""
+
+    @property
+    def id(self) -> str: ...
+
+    def covers_boot(self, boot_id: str) -> bool: ...
+
+
+class ResourceSigns(Protocol):
+    """What resources show of their nodes. `hamgr.resources.round.witnesses.Witnesses` implements this."""
+
+    def measure_unheard_s(self, node: str) -> float | None: ...
+
+    def ask_monitors(self, node: str) -> None: ...
+
+    def may_run_on(self, node: str) -> bool: ...
+
+    def ask(self, unheard: Collection[str]) -> None: ...
+
+    def speak_for(self, node: str) -> bool: ...
+
+
+class ProtectedPods(Protocol):
+    """Where protected workloads run. `hamgr.protect.workloads.catalog.Catalog` implements this."""
+
+    def has_workloads(self) -> bool: ...
+
+    def has_pod_on(self, node: str) -> bool: ...
+
+
+class NodeMonitor:
+    """Knows which nodes are up, and since when the others are not. Used by the control thread alone."""
+
+    def __init__(
+        self,
+        settings: ControllerSettings,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        observations: NodeObservations,
+        executors: Executors,
+        clock: Callable[[], float],
+        fences: NodeFences,
+        silent_nodes: SilentNodes,
+        resources: ResourceSigns,
+        protected: ProtectedPods | None,
+        settled: Callable[[], bool],
+    ) -> None:
+        """settled: whether the leader has seen the store for long enough to believe that a missing member is silent."""
+        self._settings = settings
+        self._cluster = cluster
+        self._cluster_state = cluster_state
+        self._observations = observations
+        self._executors = executors
+        self._fences = fences
+        self._lease_age_s = settings.lease_age_s
+        self._clock = clock
+        self._settled = settled
+        self._resources = resources
+        self._protected = protected
+        self.silent_nodes = silent_nodes
+        self._began = clock()
+        self._down_since: dict[str, float] = {}  # when each node last went down, in monotonic seconds
+        self._unconfirmed_since: dict[str, float] = {}  # an earlier leader's records count from `_began`
+
+    def judge(
+        self, names: Sequence[str], stays_lost: Callable[[str], bool]
+    ) -> dict[str, tuple[MembershipState, MembershipState]]:
+        """The nodes whose standing changes, as name -> (before, now). Whether fenced ones are back is asked here."""
+        voters = {name for name in names if WATCHED_ONLY not in self._cluster_state.configured(name)}
+        memberships = self._cluster_state.memberships
+        by_kubelet = (name for name in names if memberships.get(name) is MembershipState.KUBELET)
+        unchanged = set(self._observations.select_punctual(by_kubelet, self._lease_age_s))
+        names = [name for name in names if name not in unchanged]
+        fenced = [name for name in names if memberships.get(name) is MembershipState.FENCED]
+        returning = [name for name in fenced if self.shows_life(name)]
+        self._fences.follow_fenced_nodes(fenced, returning)
+        cleared = {name for name in returning if self._fences.cleared(name)}
+        observations = {name: self._view(name, voters, cleared=name in cleared) for name in names}
+        limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
+        self.ask_witnesses()
+        changes = {
+            node: (before, now)
+            for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
+            if now is not MembershipState.LOST or not self._resources.speak_for(node)
+            if before is not MembershipState.LOST or not stays_lost(node)
+        }
+        for node, (before, now) in changes.items():
+            if now is MembershipState.OFFLINE:
+                self.note_down(node)
+            view, has_lost_hamgrd = (
+                observations[node],
+                (before, now) == (MembershipState.MEMBER, MembershipState.KUBELET),
+            )
+            if has_lost_hamgrd and view.is_port_closed and not view.left:
+                self._unconfirmed_since[node] = self._clock()
+                self._cluster_state.unconfirmed.write(node, _Unconfirmed())
+        for node in sorted(self._cluster_state.unconfirmed.names):
+            for_s = self._clock() - self._unconfirmed_since.get(node, self._began)
+            if node in self._observations.members or self._observations.renewed_within(node, for_s):
+                self._cluster_state.unconfirmed.delete(node)
+        lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
+        may_return = {node for node in lost if not (observations[node].deleted or self._fences.is_fencing(node))}
+        awaited = self.silent_nodes.find_awaited(may_return)
+        return {node: change for node, change in changes.items() if node not in awaited}
+
+    def list_findings(self) -> Iterator[Finding]:
+        """Report the nodes that may be down, though they are not lost yet."""
+        yield from self.silent_nodes.list_findings()
+        has_workloads = self._protected is not None and self._protected.has_workloads()
+        presumed = set(self._observations.list_presumed_members() if has_workloads else ())
+        for node in self._cluster.nodes:
+            if text := self._explain_doubt(node, presumed):
+                yield Finding("member-gone", text, node=node)
+
+    def _explain_doubt(self, node: str, presumed: Container[str]) -> str:
+        """Return why a node may be down, or "". presumed: members that a new daemon has not heard yet."""
+        membership = self._cluster_state.membership(node)
+        if membership is MembershipState.MEMBER and node not in self._observations.members:
+            return f"the hamgrd of {node} is gone, and the node's state is not known yet (`hamgr events --node {node}`)"
+        if membership is MembershipState.KUBELET:
+            if node in self._cluster_state.unconfirmed.names:
+                return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
+            if (self._observations.late_s(node) or 0.0) > _WARN_LATE_S and self._has_protected_pod(node):
+                return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
+        if node in presumed and node != self._settings.node:
+            return f"the leader has just started, and has not heard {node} yet"
+        return ""
+
+    def _has_protected_pod(self, node: str) -> bool:
+        return self._protected is not None and self._protected.has_pod_on(node)
+
+    def list_dead_nodes(self) -> frozenset[str]:
+        """Return the nodes whose pods serve nobody, whatever their status says."""
+        down = (node for node, state in self._cluster_state.memberships.items() if state not in UP)
+        return frozenset(
+            node
+            for node in down
+            if read_node_life(self._cluster_state, self._observations, node, self.is_alive) in NodeLife.DEAD
+        )
+
+    def list_fenced_nodes(self) -> set[str]:
+        """Return the lost nodes whose fence has begun or ended, so that the guards have been passed."""
+        down = ((node, state) for node, state in self._cluster_state.memberships.items() if state not in UP)
+        return {node for node, state in down if state is MembershipState.FENCED or self._fences.is_taking_node(node)}
+
+    def ask_witnesses(self) -> None:
+        """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
+        up = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
+        self._resources.ask([node for node in up if not self._observations.is_heard(node)])
+
+    def note_down(self, node: str) -> None:
+        """The node is lost, fenced or offline from now on."""
+        self._down_since[node] = self._clock()
+
+    def _view(self, node: str, others: set[str], *, cleared: bool) -> NodeView:
+        """What is seen of a node; where its Lease is late, what runs there is asked for a sign of life."""
+        heard_s = self._resources.measure_unheard_s(node)
+        if self._observations.late_s(node) is not None and (heard_s is None or heard_s > _ASK_AGAIN_S):
+            self._resources.ask_monitors(node)
+        membership = self._cluster_state.membership(node)
+        renewed = membership not in UP and self.shows_life(node) and not self._fences.is_fencing(node)
+        was_member = membership is MembershipState.MEMBER
+        view = self._observations.of(
+            node, others=others, was_member=was_member, cleared=cleared, heard_s=heard_s, renewed=renewed
+        )
+        executor = self._executors.is_running(node) if self._is_classic(node) else None
+        emptied = executor is False and self._is_emptied(node)
+        if executor is False and node in self._executors.ended:
+            executor = True
+        return replace(view, member=view.member and self._is_there(node), executor=executor, emptied=emptied)
+
+    def _is_emptied(self, node: str) -> bool:
+        is_emptied = node in self._executors.emptied and not self._fences.is_fencing(node)
+        return is_emptied and not self._resources.may_run_on(node)
+
+    def _is_classic(self, node: str) -> bool:
+        """Whether the node has an executor, and no kubelet that could vouch for it."""
+        return node in self._executors.declared and self._observations.node_object(node) is None
+
+    def _is_there(self, node: str) -> bool:
+        """Whether a node's member key, if there is one, speaks of the present: that of a crashed one stays for as long
+        as its lease runs."""
+        if node not in self._observations.members or self._is_of_a_fenced_boot(node):
+            return False
+        membership = self._cluster_state.membership(node)
+        is_down = membership in (MembershipState.LOST, MembershipState.FENCED, MembershipState.OFFLINE)
+        is_back_without_hamgrd = membership is MembershipState.KUBELET and node in self._down_since
+        if is_down or is_back_without_hamgrd:
+            return not self._observations.is_outlived(node, self._down_since.get(node, self._began))
+        return True
+
+    def _is_of_a_fenced_boot(self, node: str) -> bool:
+        """Whether the member key of a node that was switched off is the one of that boot, though its kubelet reports
+        the next: the key stays until its lease runs out, and the node's new hamgrd waits for that. Taken for a member,
+        the node would be lost at that moment, and fenced again."""
+        member, fence = self._observations.members.get(node), self._fences.find_switch_off(node)
+        if member is None or fence is None:
+            return False
+        if self._cluster_state.membership(node) not in (MembershipState.FENCED, MembershipState.KUBELET):
+            return False
+        if self._is_classic(node):
+            return fence.covers_boot(member.boot_id) and self._cluster_state.unfenced(node) != fence.id
+        reported = self._observations.reported_boot_id(node)
+        return reported != "" and fence.covers_boot(member.boot_id) and not fence.covers_boot(reported)
+
+    def shows_life(self, node: str) -> bool:
+        """Whether a node was heard of since it is down: a crashed one looks well in Kubernetes for most of a minute."""
+        return self._is_there(node) or self._observations.renewed_within(node, self._down_for_s(node))
+
+    def is_alive(self, node: str) -> bool:
+        """Whether a node that is down shows life now, and not only at some time since."""
+        return self._is_there(node) or self.still_renews(node)
+
+    def still_renews(self, node: str) -> bool:
+        """Whether the kubelet of a node that is down has renewed its Lease since, and lately."""
+        return self._observations.renewed_within(node, min(self._down_for_s(node), self._lease_age_s))
+
+    def _down_for_s(self, node: str) -> float:
+        return self._clock() - self._down_since.get(node, self._began)

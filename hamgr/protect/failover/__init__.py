@@ -1,0 +1,1 @@
+"""Takes a protected workload from a dead node, and follows it until it serves again."""

@@ -1,0 +1,1 @@
+"""Measures and words outages. Nothing here decides a step of a failover."""

@@ -1,0 +1,249 @@
+"""Writes outages to the store, the event log and Kubernetes' Events, and restores them for a new leader."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from math import inf
+from typing import Any
+
+from hamgr.api.bounds import Bounds
+from hamgr.api.codes import START_KILLED
+from hamgr.api.downtimes import Downtime
+from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
+from hamgr.api.incident import seconds, text_of
+from hamgr.api.status import FailoverStatus, Finding
+from hamgr.cluster.cluster import Cluster
+from hamgr.cluster.event_recorder import EventRecorder
+from hamgr.cluster.kube_events import Note
+from hamgr.cluster.state import ClusterState
+from hamgr.fencing.fencer.reasons import drop_numbers
+from hamgr.kube.objects import Kind, Obj
+from hamgr.protect.failover.failover import Failover
+from hamgr.protect.failover.steps import Fence, Owner, Phase, Step
+from hamgr.protect.reports.downtimes import Downtimes
+from hamgr.protect.reports.outage_record import OutageRecord
+from hamgr.protect.reports.outage_start import OutageStart
+from hamgr.protect.workloads.catalog import Catalog
+from hamgr.protect.workloads.workload import Workload
+
+_MANY_STEPS, _LATE_STEP_S = 25, 60.0  # after so many events, a new reason is recorded only so often
+
+
+class Journal:
+    """Used by the control thread alone. `last` has each workload's last failover that ended on another node."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        cluster_state: ClusterState,
+        recorder: EventRecorder,
+        rehearsed: dict[str, tuple[Finding, ...]],
+        now: Callable[[], float],
+        catalog: Catalog,
+        tell: Callable[[Note, Kind, Obj], None],
+    ) -> None:
+        self._cluster = cluster
+        self._recorder = recorder
+        self._rehearsed = rehearsed
+        self._now = now
+        self._catalog = catalog
+        self._tell = tell
+        self.last: dict[str, FailoverStatus] = {}
+        self.downtimes = Downtimes(cluster_state, recorder, now)
+        self._stored = cluster_state.outages
+        self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
+
+    def restore(self, events: Iterable[Event]) -> list[Failover]:
+        """Return the open outages. Leaders up to version 0.5 began and ended them only in the event log."""
+        found: dict[tuple[str, str], Failover] = {}  # by workload and source
+        ended_at: dict[tuple[str, str], float] = {}
+        for event in events:
+            source = str(event.data.get("source", event.node))
+            key = event.resource, source
+            with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
+                if event.code != WORKLOAD_UP:
+                    found[key] = _read(event, source, found.get(key))
+                    continue
+                found.pop(key, None)
+                ended_at[key] = seconds(event.at)
+                if not event.data.get("observed"):
+                    self._remember(event.resource, seconds(event.at), source, event.node)
+
+        for name in sorted(self._stored.names):
+            record = self._stored.read(name, OutageRecord)
+            # A leader of version 0.5 ends an outage without deleting its record.
+            if record is None or record.charged_until < ended_at.get((record.workload, record.source), -inf):
+                self._stored.delete(name)
+                continue
+            failover = record.resume()
+            if logged := found.get((record.workload, record.source)):
+                failover.account.old_start = logged.account.old_start
+            found[record.workload, record.source] = failover
+        for failover in found.values():
+            failover.account.watched_until = failover.account.charged_until
+        return list(found.values())
+
+    def save(self, failover: Failover) -> None:
+        """Store an open outage, unless only time has passed."""
+        name = _name_record(failover)
+        step = failover.step
+        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.account.told_at
+        current = (*state, *sorted(failover.claims))
+        if current != self._saved.get(name):
+            self._saved[name] = current
+            self._stored.write(name, OutageRecord.of(failover))
+
+    def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
+        """start: what is known of the outage's beginning."""
+        text = f"{failover.workload} is down: {why}"
+        level = "info" if failover.is_planned else "warning"
+        if (
+            start.get("unasked")
+            and not failover.is_observed
+            and (command := self._find_end_of_maintenance(failover.source))
+        ):
+            start["waits_for"] = command
+        self._emit(WORKLOAD_DOWN, text, failover, level=level, node=failover.source, **start)
+        if not failover.is_planned:
+            self._publish(workload, Note("NotServing" if failover.is_observed else "FailingOver", text))
+
+    def _find_end_of_maintenance(self, node: str) -> str:
+        """Return the command that ends the maintenance which covers the node, or ""."""
+        if self._cluster.options().maintenance:
+            return "hamgr maintenance off"
+        return f"hamgr maintenance off {node}" if self._cluster.in_maintenance(node) else ""
+
+    def record_step(
+        self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False, bounds: Bounds | None = None
+    ) -> None:
+        """Record the present step, if its phase or its trouble is new. has_gone_wrong: it was planned so far."""
+        step = failover.step
+        is_move = step.fence is Fence.SICK
+        key = f"{step.phase}: {drop_numbers(step.reason)}" if step.is_trouble else str(step.phase)
+        if not (is_move or has_gone_wrong or self._is_news(failover, key)):
+            return
+        failover.account.told |= {key, str(step.phase)}
+        failover.account.told_at = self._now()
+
+        if failover.is_observed:
+            text = f"{failover.workload} is still down: {step.reason}"
+        else:
+            text = f"failover of {failover.workload}, {step.phase}: {step.reason}"
+        data = _describe_step(failover, bounds)
+        if has_gone_wrong:
+            data["unasked"] = True
+        is_warning = step.is_trouble or has_gone_wrong
+        self._emit(WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", **data)
+        if is_move and is_warning:
+            self._publish(workload, Note("FailingOver", text))
+        elif is_warning:
+            self._publish(workload, Note("NotServing" if failover.is_observed else "FailoverDelayed", text))
+
+    def _is_news(self, failover: Failover, key: str) -> bool:
+        account = failover.account
+        if key in account.told:
+            return False
+        if failover.is_observed and not failover.step.is_trouble:  # a rollout's routine steps are not hamgr's
+            return False
+        # The log is short, and one long outage must not drive everything else out of it.
+        return len(account.told) < _MANY_STEPS or self._now() - account.told_at >= _LATE_STEP_S
+
+    def record_killed_start(self, failover: Failover, workload: Workload, text: str, bounds: Bounds) -> None:
+        """Alert people once in an outage, because it will not end without them."""
+        if START_KILLED in failover.account.told:
+            return
+        failover.account.told.add(START_KILLED)
+        failover.account.told_at = self._now()
+        self._emit(WORKLOAD_STEP, text, failover, level="error", start_killed=True, **_describe_step(failover, bounds))
+        self._publish(workload, Note("StartKilled", text))
+
+    def record_up(self, failover: Failover, workload: Workload | None, node: str, **end: Any) -> None:
+        """node: where it serves; empty if it is not wanted any more."""
+        name = failover.workload
+        source = failover.source
+        self._stored.delete(_name_record(failover))
+        self._saved.pop(_name_record(failover), None)
+        if not node:
+            note = Note("FailoverEnded", f"{name} was scaled down, deleted or unprotected", "Normal")
+        elif node == source or failover.is_observed:
+            note = Note("Recovered", f"{name} is ready again on {node}", "Normal")
+        else:
+            note = Note("FailedOver", f"{name} has failed over from {source} to {node}", "Normal")
+        if "unanswered_since" in end:
+            note = replace(note, message=f"{note.message}, but does not answer hamgr, so it may still be down")
+        spent = dict(failover.account.spent)
+        self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=spent, **end)
+
+        if bounds := Bounds.read(end):
+            cause = failover.account.cause
+            self.downtimes.add(Downtime.of(name, bounds, cause, end["verdict"], is_planned=failover.is_planned))
+        if not failover.is_observed:
+            self._remember(name, self._now(), source, node)
+        if workload is not None and not failover.is_planned:
+            self._publish(workload, note)
+
+    def record_overlap(self, workload: Workload, text: str) -> None:
+        self._recorder.emit(TWO_SERVERS, text, level="error", resource=workload.id)
+        self._publish(workload, Note("TwoServersOnOneDisk", text))
+
+    def _remember(self, workload: str, at: float, source: str, node: str) -> None:
+        if node not in ("", source):
+            self.last[workload] = FailoverStatus(since=text_of(at), last_at=text_of(at), last_from=source, last_to=node)
+
+    def _emit(self, code: str, text: str, failover: Failover, **data: Any) -> None:
+        if failover.is_observed:
+            data["observed"] = True
+        if code != WORKLOAD_STEP and (unsynced := self._explain_unsynced_commits(failover.workload)):
+            data.setdefault("unsynced", unsynced)
+        self._recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
+
+    def _explain_unsynced_commits(self, name: str) -> str:
+        workload = self._catalog.find_workload(name)
+        return workload.explain_unsynced_commits(self._rehearsed.get(name, ())) if workload else ""
+
+    def _publish(self, workload: Workload, note: Note) -> None:
+        self._tell(note, workload.kind, workload.obj | {"apiVersion": "apps/v1" if workload.template else "v1"})
+
+
+def _describe_step(failover: Failover, bounds: Bounds | None) -> dict[str, Any]:
+    step = failover.step
+    data = {
+        "node": failover.source,
+        "phase": str(step.phase),
+        "owner": str(step.owner),
+        "reason": step.reason,
+        "source": failover.source,
+        "spent": dict(failover.account.spent),
+    }
+    return data | {"outage": bounds.to_value()} if bounds else data
+
+
+def _name_record(failover: Failover) -> str:
+    return f"{failover.workload}@{failover.source}"
+
+
+def _read(event: Event, source: str, known: Failover | None) -> Failover:
+    """Return the failover as of this event. known: as of its earlier events."""
+    at = seconds(event.at)
+    data = event.data
+    failover = known or Failover(event.resource, source, set(), at, is_down=True)
+    failover.is_inherited = True
+    failover.claims = set(map(str, data["claims"]))
+    failover.is_observed = bool(data.get("observed"))
+    was_planned = known is None or known.is_planned
+    failover.is_planned = failover.is_observed and was_planned and not data.get("unasked")
+    if failover.is_observed and known is None:
+        failover.step = replace(failover.step, owner=Owner.APPLICATION)
+    if data.get("since"):
+        failover.account.old_start = OutageStart(float(data["since"]), str(data["since_by"]), bool(data["bound"]))
+    if "pod" in data:
+        failover.old_pod = str(data["pod"]), str(data["pod_uid"])
+    if "served_s" in data:
+        failover.served = float(data["served_s"]), int(data["restarts"])
+    if event.code == WORKLOAD_STEP:
+        failover.enter(Step(Phase(data["phase"]), Owner(data["owner"]), event.reason), at)
+        failover.account.spent = {str(owner): float(took_s) for owner, took_s in data["spent"].items()}
+        failover.account.told |= {str(failover.step.phase), f"{failover.step.phase}: {drop_numbers(event.reason)}"}
+    return failover

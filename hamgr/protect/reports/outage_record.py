@@ -1,0 +1,80 @@
+"""The stored form of an open failover, from which the next leader continues it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from hamgr.api.bounds import LAST_TIME
+from hamgr.masking import READ
+from hamgr.protect.failover.failover import Failover
+from hamgr.protect.failover.steps import Owner, Phase, Step
+from hamgr.protect.reports.writers import Writer
+
+_MOST_TOLD = 25
+
+
+@dataclass(frozen=True, slots=True)
+class OutageRecord:
+    """The fields are those of `Failover` and its `Account`.
+
+    writers, servers: what version 0.6 stored instead of a ledger. Its leaders need them, even if empty.
+    """
+
+    workload: str
+    source: str
+    claims: list[str]
+    began: float
+    step: tuple[Phase, Owner, str]
+    told: list[str]
+    is_observed: bool
+    is_planned: bool
+    old_pod: tuple[str, str]
+    served: tuple[float, int] | None
+    phase_since: float
+    charged_until: float
+    spent: list[tuple[str, float]]
+    cause: str = ""
+    writers: list[tuple[str, Writer]] = field(default_factory=list)
+    servers: dict[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if not all(0 <= at < LAST_TIME for at in (self.began, self.phase_since, self.charged_until)):
+            raise ValueError("its times are not seconds since the epoch")
+
+    @classmethod
+    def of(cls, failover: Failover) -> OutageRecord:
+        account = failover.account
+        return cls(
+            workload=failover.workload,
+            source=failover.source,
+            claims=sorted(failover.claims),
+            began=failover.began,
+            step=(failover.step.phase, failover.step.owner, READ.masked(failover.step.reason)),
+            told=sorted(map(READ.masked, account.told))[:_MOST_TOLD],
+            is_observed=failover.is_observed,
+            is_planned=failover.is_planned,
+            old_pod=failover.old_pod,
+            served=failover.served,
+            phase_since=account.phase_since,
+            charged_until=account.charged_until,
+            spent=list(account.spent.items()),
+            cause=READ.masked(account.cause),
+        )
+
+    def resume(self) -> Failover:
+        failover = Failover(self.workload, self.source, set(self.claims), self.began, is_down=True)
+        failover.is_inherited = True
+        failover.is_observed = self.is_observed
+        failover.is_planned = self.is_planned
+        failover.step = Step(*self.step)
+        failover.old_pod = self.old_pod
+        failover.served = self.served
+        account = failover.account
+        account.cause = self.cause
+        account.told = set(self.told)
+        account.spent = dict(self.spent)
+        account.phase_since = self.phase_since
+        account.charged_until = self.charged_until
+        account.old_writers = self.writers
+        account.old_servers = self.servers
+        return failover

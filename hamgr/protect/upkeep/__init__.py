@@ -1,0 +1,1 @@
+"""Work around a failover: replacing a lost CSI attacher or pod, and resetting connections."""

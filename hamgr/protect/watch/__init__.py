@@ -1,0 +1,1 @@
+"""Finds out whether protected pods serve."""

@@ -1,0 +1,252 @@
+"""Settings of a protected workload that are slow or unsafe, each with the patch that corrects it.
+
+No patch may stop a server that would otherwise keep working, or take time away from a start.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from hamgr.api.status import Finding
+from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Obj, listed_in, name_of
+from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
+from hamgr.kube.volumes import written_claims
+from hamgr.kube.workloads import WORDS, find_parent
+from hamgr.protect.workloads.known_images import identify_image
+from hamgr.protect.workloads.servers import count_restarts
+from hamgr.protect.workloads.start_probes import (
+    DELAY_PRICE,
+    LONG_START_S,
+    SHORT_START_S,
+    delays_liveness,
+    extend_start,
+    measure_start_limit,
+)
+from hamgr.protect.workloads.workload import Workload
+from hamgr.protect.workloads.write_probe import list_old_files, remove_write_step
+
+OLD_WRITE_PROBE, PROBE_ENDS_START, WRITE_PROBE = "old-write-probe", "probe-ends-start", "no-write-probe"
+ROLLING_UPDATE = "rolling-update"
+TEMPLATE_CODES = ("ignores-sigterm", "readiness-delay", PROBE_ENDS_START, OLD_WRITE_PROBE)
+"""The problems in a pod template that `protect --fix` corrects."""
+_LONG_DELAY_S = 10
+_APPLY = ". Apply this patch"
+_THROUGH_TOOL = f"{_APPLY} through "
+_THROUGH_OPERATOR = ". Have its operator make this change"
+_RECREATE_FIRST = ". Run `hamgr protect "
+_PIN = ". Pin the version that runs now, with its full tag or its digest"
+_SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe")
+# mysqld_safe ignores SIGTERM. This needs no password, and no program that an image could lack.
+_STOP_SERVER = (
+    'for p in /proc/[0-9]*; do read -r name <$p/comm; case $name in mysqld|mariadbd) kill "${p#/proc/}"; '
+    "while [ -e $p ]; do sleep 0.2; done;; esac; done"
+)
+
+
+def advise(workload: Workload, manager: str = "") -> Iterator[Finding]:
+    """For a claim, the patch applies to the workload of the pod that uses it. manager: the tool that deploys it."""
+    for code, problem, spec in _find_problems(workload):
+        if manager and workload.template:
+            remedy = _advise_manifest(workload, manager, spec)
+        else:
+            remedy = _advise_patch(workload, spec)
+        if has_delay_price(spec):
+            remedy += f". {DELAY_PRICE}"
+        yield Finding(code, f"{workload.id} {problem}{remedy}", resource=workload.id)
+    yield from _check_versions(workload)
+
+
+def has_delay_price(spec: Obj) -> bool:
+    """Return whether a patch of a workload's spec delays a liveness probe."""
+    pod_spec = (spec.get("template") or {}).get("spec") or {}
+    return any(map(delays_liveness, listed_in(pod_spec, "containers")))
+
+
+def _advise_patch(workload: Workload, spec: Obj) -> str:
+    parent = (
+        (workload.kind, name_of(workload.obj)) if workload.template else next(map(find_parent, workload.pods), None)
+    )
+    strategy = RECREATE if parent and parent[0] is DEPLOYMENT and could_overlap(workload) else {}
+    patch = shlex.quote(json.dumps({"spec": strategy | spec}, separators=(",", ":")))
+    if not parent:
+        return f"{_THROUGH_OPERATOR}: {patch}"
+    command = f"kubectl -n {workload.namespace} patch {WORDS[parent[0]]} {parent[1]} -p {patch}"
+    remedy = f"{_APPLY}, which restarts {'the pod' if 'template' in spec else 'nothing'}: `{command}`"
+    if parent[0] is STATEFUL_SET:
+        remedy += ". If its pod is crash-looping, delete it afterwards: a StatefulSet replaces only ready pods"
+    return remedy
+
+
+def _advise_manifest(workload: Workload, manager: str, spec: Obj) -> str:
+    if "template" not in spec:
+        return f". {advise_recreate_first(workload.id, manager)}"
+    return f"{_THROUGH_TOOL}{manager}: `hamgr protect {workload.id} --fix --dry-run` prints it as YAML"
+
+
+def advise_recreate_first(name: str, manager: str) -> str:
+    """Server-side apply keeps the defaulted field `rollingUpdate`, which Kubernetes then refuses beside Recreate."""
+    return (
+        f"Run `hamgr protect {name} --recreate` first, which restarts nothing, and then set the strategy Recreate in "
+        f"the manifest. {manager} may be unable to make that change alone"
+    )
+
+
+def could_overlap(workload: Workload) -> bool:
+    """Return whether a new template could start a pod on a disk beside the old one. A claim's owner is not read."""
+    if workload.kind is DEPLOYMENT:
+        return uses_rolling_update(workload.obj) and bool(written_claims(workload.template))
+    return workload.kind is PVC
+
+
+def combine_patches(workload: Workload, more: Iterable[tuple[str, Obj]] = ()) -> tuple[tuple[str, ...], Obj]:
+    """Return the codes of the problems in the pod template, and one strategic patch of the spec for all of them.
+
+    more: further changes to containers, each with its code. They are applied last.
+    """
+    found = [(code, change) for code, _, change in _check_containers(workload)]
+    codes: dict[str, None] = {}
+    containers: dict[str, Obj] = {}
+    for code, change in (*found, *more):
+        codes[code] = None
+        containers[change["name"]] = merge_changes(containers.get(change["name"], {}), change)
+    # Kubernetes orders the containers as the patch names them, and starts them in that order.
+    names = (each["name"] for each in listed_in(workload.template.get("spec") or {}, "containers"))
+    template = {"template": {"spec": {"containers": [containers.get(name, {"name": name}) for name in names]}}}
+    return tuple(codes), ((RECREATE if could_overlap(workload) else {}) | template) if codes else {}
+
+
+def merge_changes(container: Obj, change: Obj) -> Obj:
+    """Two changes may set different fields of one probe."""
+    merged = container | change
+    for key in container.keys() & change.keys():
+        if isinstance(container[key], dict) and isinstance(change[key], dict):
+            merged[key] = container[key] | change[key]
+    return merged
+
+
+def drop_patch(finding: Finding) -> Finding:
+    """Return a finding of `advise` without its remedy."""
+    problem = finding.text
+    for remedy in (_APPLY, _THROUGH_OPERATOR, _RECREATE_FIRST, _PIN):
+        problem = problem.partition(remedy)[0]
+    return replace(finding, text=problem)
+
+
+def offers_patch(finding: Finding) -> bool:
+    return _APPLY in finding.text or _RECREATE_FIRST in finding.text
+
+
+def needs_manifest_change(finding: Finding) -> bool:
+    """Return whether the remedy of a finding of `advise` goes through a tool such as Helm."""
+    return _THROUGH_TOOL in finding.text or _RECREATE_FIRST in finding.text
+
+
+def withhold_restart(finding: Finding) -> Finding:
+    """For a workload whose data may not be on a claim: replace a remedy that would restart it."""
+    if finding.code not in (*TEMPLATE_CODES, "image-unpinned"):
+        return finding
+    advice = "Do not correct that before the data is known to be on a claim: the restart could erase it"
+    return replace(finding, text=f"{drop_patch(finding).text}. {advice}")
+
+
+def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
+    # During a rollout this patch would restart the server with the new revision. `disk-contested` gives both choices.
+    if workload.kind is DEPLOYMENT and uses_rolling_update(workload.obj) and not is_rolling_out(workload.obj):
+        problem = (
+            "uses RollingUpdate on one disk, so an upgrade can run two servers on the same files, or hang and block "
+            "failovers"
+        )
+        yield ROLLING_UPDATE, problem, RECREATE
+    for code, problem, change in _check_containers(workload):
+        yield code, problem, {"template": {"spec": {"containers": [change]}}}
+
+
+def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
+    spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
+    databases = workload.list_databases()
+    # Once the kubelet has restarted a server, more than ten minutes may be what it needs.
+    least_start_s = LONG_START_S if any(map(count_restarts, workload.pods)) else SHORT_START_S
+    for container in listed_in(spec, "containers"):
+        problems = [*_check_old_probe(container), *_check_readiness(container)]
+        if not spec.get("hostPID"):  # the hook would stop every MariaDB of the node
+            problems[:0] = _check_stop(container)
+        if container in databases:
+            problems += _check_start(container, least_start_s)
+        for code, problem, change in problems:
+            yield code, problem, {"name": container["name"], **change}
+
+
+def _check_stop(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    image = identify_image(container.get("image", ""))
+    started = " ".join([container.get("image", ""), *(container.get("command") or ()), *(container.get("args") or ())])
+    ignores_sigterm = _SAFE_WRAPPER.search(started) or image.ignores_sigterm
+    if ignores_sigterm and not (container.get("lifecycle") or {}).get("preStop"):
+        problem = (
+            "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
+        )
+        yield "ignores-sigterm", problem, {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _STOP_SERVER]}}}}
+
+
+def _check_readiness(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    """A startup probe's delay and period stay: they also keep the liveness probe away from a start."""
+    probe = container.get("readinessProbe") or {}
+    delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
+    if max(delay_s, period_s) > _LONG_DELAY_S:
+        problem = f"has a readinessProbe that can keep clients waiting for {delay_s + period_s} s after each start"
+        patience_s = period_s * probe.get("failureThreshold", 3)
+        change = {"initialDelaySeconds": 0, "periodSeconds": 2, "failureThreshold": (patience_s + 1) // 2}
+        yield "readiness-delay", problem, {"readinessProbe": change}
+
+
+def _check_start(container: Obj, least_s: int) -> Iterator[tuple[str, str, Obj]]:
+    limit_s, probe = measure_start_limit(container)
+    if limit_s < least_s:
+        problem = (
+            f"has a {probe} that can kill a start after {limit_s:g} s. A crash recovery follows every failover, and "
+            "begins again after each kill; a restore that is killed leaves data missing"
+        )
+        yield PROBE_ENDS_START, problem, extend_start(container)
+
+
+def _check_old_probe(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    probe = container.get("livenessProbe")
+    if not (files := list_old_files(probe)):
+        return
+    own = remove_write_step(probe)
+    problem = (
+        "has the write probe of hamgr 0.5.0 or 0.6.0, which kills a working server after a short stall of its disk. "
+        f"Its file {' and '.join(files)} can keep initdb from running, and must be deleted after the probe"
+    )
+    if losses := explain_old_losses(container):
+        problem += f". {losses}"
+    yield OLD_WRITE_PROBE, problem, {"livenessProbe": {"exec": own["exec"]} if own else None}
+
+
+def explain_old_losses(container: Obj) -> str:
+    """Return what the patch of 0.5.0 or 0.6.0 may have replaced in a container that has its probe, or ""."""
+    losses = []
+    if not remove_write_step(container.get("livenessProbe")):
+        losses.append("a TCP, HTTP or gRPC liveness probe with its delay")
+    if (startup := container.get("startupProbe")) and not startup.get("initialDelaySeconds"):
+        losses.append("the startup probe's initialDelaySeconds and periodSeconds")
+    if not losses:
+        return ""
+    return (
+        f"The old patch may have replaced {', and '.join(losses)}. hamgr cannot restore that: compare the pod template "
+        "with your own manifest, or with an earlier revision in its rollout history"
+    )
+
+
+def _check_versions(workload: Workload) -> Iterator[Finding]:
+    """There is no patch: only the owner knows which version has written the data."""
+    for container in workload.list_databases():
+        if identify_image(container.get("image", "")).may_change_version:
+            text = (
+                f"{workload.id} runs the image {container['image']}, which has no fixed version, so a restart or a "
+                f"failover may upgrade the server. A newer server may refuse the data of one that has crashed{_PIN}"
+            )
+            yield Finding("image-unpinned", text, resource=workload.id)

@@ -1,0 +1,117 @@
+"""Reads the options of MariaDB and MySQL in the server's order, and names those that lose commits in a crash."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+
+from hamgr.protect.workloads.commit_sync.launch import ARGUMENTS, Launch, Setting
+from hamgr.protect.workloads.main_server import Container
+
+_FLUSH_LOG = "innodb_flush_log_at_trx_commit"
+_OFF = ("0", "off", "false")
+_USUAL_FILES = (
+    *("/etc/my.cnf", "/etc/my.cnf.d/*.cnf", "/etc/mysql/my.cnf", "/etc/mysql/mariadb.cnf"),
+    *("/etc/mysql/mariadb.conf.d/*.cnf", "/etc/mysql/conf.d/*.cnf", "/etc/mysql/mysql.conf.d/*.cnf"),
+    *("/opt/bitnami/*/conf/my.cnf", "/opt/bitnami/*/conf/my_custom.cnf", "/opt/bitnami/*/conf/bitnami/*.cnf"),
+)
+_GROUPS = r"(mysqld|mariadbd?)(-[\d.]+)?|server|client-server|galera"
+
+
+def find_risks(server: Container) -> Iterator[tuple[str, str]]:
+    """Yield each unsafe setting with its correction."""
+    launch = server.launch
+    settings = {each.name: each for each in _list_settings(launch)}
+    values = {name: each.value.lower() for name, each in settings.items()}
+    if values.get(_FLUSH_LOG) in ("0", "2"):
+        yield str(settings[_FLUSH_LOG]), f"{_FLUSH_LOG}=1"
+    if values.get("innodb_flush_method") == "nosync":
+        yield str(settings["innodb_flush_method"]), "innodb_flush_method=O_DIRECT"
+    if values.get("debug_no_sync", "0") not in _OFF:
+        yield f"debug_no_sync in {settings['debug_no_sync'].source}", "debug_no_sync=0"
+    if values.get("default_storage_engine") == "myisam":
+        yield str(settings["default_storage_engine"]), "default_storage_engine=InnoDB (and convert the tables)"
+    # Crash recovery rolls back a transaction that the binary log lacks, unless InnoDB has synced its commit too (3).
+    is_mariadb = "mariadb" in launch.image + launch.program
+    logs_by_default = not is_mariadb and re.search(r"(mysql|percona)[\w-]*($|@|:(?!5\.))", launch.image)
+    if values.get("log_bin", "1" if logs_by_default else "0") == "0" or values.get(_FLUSH_LOG) == "3":
+        return
+    if server.unread or _syncs_beside_binary_log(server):  # an unread file may have sync_binlog, or no log
+        return
+    if values.get("sync_binlog", "").isdigit() and values["sync_binlog"] != "1":
+        yield str(settings["sync_binlog"]), "sync_binlog=1"
+    elif "sync_binlog" not in values and is_mariadb:
+        yield f"log_bin in {settings['log_bin'].source} without sync_binlog", "sync_binlog=1"
+
+
+def _syncs_beside_binary_log(server: Container) -> bool:
+    """Return whether it is MariaDB 5, as in centos/mariadb, whose InnoDB syncs each commit with a binary log too."""
+    image = server.image
+    return "mariadb" in server.launch.image and (image.ignores_sigterm or image.version[:2] == (5, 5))
+
+
+def find_data_directory(launch: Launch, *, is_bitnami: bool) -> str:
+    """Return the directory that an argument or an option file names, or ""."""
+    # Bitnami's entry point passes its default as an argument, which overrides the files.
+    settings = _list_arguments(launch) if is_bitnami else _list_settings(launch)
+    return {each.name: each.value for each in settings}.get("datadir", "")
+
+
+def _list_arguments(launch: Launch) -> list[Setting]:
+    return [*_list_bitnami_flags(launch), *_parse_arguments(launch.arguments, ARGUMENTS)]
+
+
+def _list_settings(launch: Launch) -> Iterator[Setting]:
+    given = _list_arguments(launch)
+    options = {each.name: each.value for each in given}
+    paths = [*(each for each in launch.find_files(launch.named_files) if each.endswith(".cnf")), *_USUAL_FILES]
+    paths.append(options.get("defaults_extra_file", ""))
+    if options.get("defaults_file") in launch.files:  # a file of the image probably includes the usual directories
+        paths = [options["defaults_file"]]
+    groups = re.compile(f"({_GROUPS})({re.escape(options.get('defaults_group_suffix', ''))})?", re.IGNORECASE)
+    if "no_defaults" not in options:
+        yield from _parse_files(launch, paths, groups, set())
+    yield from given
+
+
+def _list_bitnami_flags(launch: Launch) -> Iterator[Setting]:
+    for flavor in ("MYSQL", "MARIADB"):
+        flags, mode = f"{flavor}_EXTRA_FLAGS", f"{flavor}_REPLICATION_MODE"
+        if launch.variables.get(mode) == "master":
+            yield from (Setting(name, "1", mode) for name in ("log_bin", "sync_binlog", _FLUSH_LOG))
+        yield from _parse_arguments(launch.variables.get(flags, "").split(), flags)
+
+
+def _parse_arguments(words: Sequence[str], source: str) -> Iterator[Setting]:
+    for word, following in pairwise([*words, "-"]):
+        if word.startswith("-h"):
+            yield Setting("datadir", word[2:] or following, source)
+        elif word.startswith("--"):
+            setting = _parse_option(word[2:], source)
+            # The server takes the next word only for an option that requires a value.
+            takes_next = setting.name in ("sync_binlog", "innodb_flush_method", "default_storage_engine", "datadir")
+            yield setting._replace(value=following) if takes_next and not setting.value else setting
+
+
+def _parse_option(text: str, source: str) -> Setting:
+    name, _, value = text.partition("=")
+    name = name.strip().lower().replace("-", "_").removeprefix("loose_")
+    if name.startswith(("skip_", "disable_")):
+        name, value = name.partition("_")[2], "0"
+    if name.startswith("innodb_flush_log_at_tr") and _FLUSH_LOG.startswith(name):  # MariaDB accepts a unique prefix
+        name = _FLUSH_LOG
+    return Setting(name, value.strip().strip("'\""), source)
+
+
+def _parse_files(launch: Launch, patterns: Iterable[str], groups: re.Pattern[str], seen: set[str]) -> Iterator[Setting]:
+    for path in (each for each in launch.find_files(patterns) if each not in seen):
+        seen.add(path)
+        is_for_server = False
+        for line in (each.partition("#")[0].strip() for each in launch.files[path].splitlines()):
+            if included := re.fullmatch(r"!include(dir)?\s+(.+)", line):
+                yield from _parse_files(launch, [included[2] + ("/*.cnf" if included[1] else "")], groups, seen)
+            elif line.startswith("["):
+                is_for_server = bool(groups.fullmatch(line[1:].partition("]")[0].strip()))
+            elif is_for_server and line[:1].isalpha():
+                yield _parse_option(line, path)

@@ -1,0 +1,94 @@
+"""The optional liveness probe that reveals a hung disk: the kubelet then tries to kill the container, and cannot.
+
+It also recognizes the probe of hamgr 0.5.0 and 0.6.0, which ended a server after a stall of 30 s and left a file.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from math import ceil
+
+from hamgr.kube.objects import Obj
+from hamgr.protect.workloads.known_images import identify_image
+from hamgr.protect.workloads.servers import Server
+
+FILE = ".hamgr-probe"
+"""The old probe's file. Today's probe has none."""
+STALL_S = 180
+_PERIOD_S, _TIMEOUT_S = 10, 10
+_WRITES = re.compile(r"\b(insert|update|replace|dd|touch)\s", re.IGNORECASE)
+_SHELL = re.compile(r"(\S*/)?(ba|da)?sh\s")
+# It sets the directory's time and syncs that, which needs no file, no inode and no free block. dd syncs its output,
+# the directory, and has nothing to copy; `sync DIR` of older images would sync every disk of the node.
+# containerd waits two minutes for a hung child that holds the probe's output, so the children get a pipe of their own.
+_WRITE = (
+    'said=$(exec 2>&1; export LC_ALL=C; d={}; [ -d "$d/mysql" ] || [ -s "$d/PG_VERSION" ] || exit 0; '
+    'touch -c "$d"; exec dd if=/dev/null conv=fsync 1<"$d")'
+)
+_OLD_WRITE = "said=$(LC_ALL=C exec dd if=/dev/zero of={} bs=4096 count=1 conv=notrunc,fsync status=none 2>&1)"
+# Only a broken mount fails the probe. A restart would cure neither a full disk nor a missing permission.
+_JUDGE = 'case $said in *Read-only*|*Input/output*|*I/O*) echo "$said"; exit 1; esac'
+_RUN_OWN_COMMAND = 'exec "$@"'
+
+
+def has_write_probe(server: Server) -> bool:
+    """Judge by the words of the liveness probe's command. A script that it calls cannot be seen."""
+    return bool(_WRITES.search(" ".join(_read_command(server.spec.get("livenessProbe")))))
+
+
+def is_slow_to_fail(server: Server) -> bool:
+    """Return whether the probe is a shell whose hung child would outlive the probe's timeout."""
+    command = " ".join(_read_command(server.spec.get("livenessProbe")))
+    return bool(_SHELL.match(command)) and not re.search(r"\b(exec|timeout) ", command)
+
+
+def make_write_probe(server: Server, directory: str) -> Obj | None:
+    """Return its whole liveness probe with the write. A command that the probe has now runs after the write.
+
+    Return None for an unknown image, which may have no shell, and for a probe that is no command, which would be lost.
+    directory: the server's data directory.
+    """
+    own = remove_write_step(server.spec.get("livenessProbe")) or {}
+    if not (server.paths and identify_image(server.spec.get("image", "")).engine) or (own and "exec" not in own):
+        return None
+    script = f"{_WRITE.format(shlex.quote(directory))}; {_JUDGE}"
+    command = ["sh", "-c", f"{script}; {_RUN_OWN_COMMAND}", "sh", *_read_command(own)] if own else ["sh", "-c", script]
+    period_s = own.get("periodSeconds", _PERIOD_S)
+    return own | {
+        "exec": {"command": command},
+        "periodSeconds": period_s,
+        "timeoutSeconds": max(own.get("timeoutSeconds", 1), _TIMEOUT_S),
+        # The first failure may come at once, and one more period allows for the backlog after the stall.
+        "failureThreshold": max(own.get("failureThreshold", 3), ceil(STALL_S / period_s) + 2),
+    }
+
+
+def list_old_files(probe: Obj | None) -> list[str]:
+    """Return the files that the probe writes if it is exactly that of 0.5.0 or 0.6.0, and otherwise none."""
+    return _match_paths(probe, _OLD_WRITE)
+
+
+def remove_write_step(probe: Obj | None) -> Obj | None:
+    """Return the liveness probe as it is without hamgr's write, old or new; None if nothing else is left."""
+    if not (probe and (list_old_files(probe) or _match_paths(probe, _WRITE))):
+        return probe
+    wrapped = _read_command(probe)[4:]
+    return probe | {"exec": {"command": wrapped}} if wrapped else None
+
+
+def _match_paths(probe: Obj | None, write: str) -> list[str]:
+    """Return the paths for which hamgr would have made this very script."""
+    command = _read_command(probe)
+    if command[:2] != ["sh", "-c"] or len(command) < 3:
+        return []
+    before, _, after = write.partition("{}")
+    quoted = re.findall(rf"""{re.escape(before)}((?:'[^']*'|"'"|[^\s;'"])+){re.escape(after)}""", command[2])
+    steps = [step for path in quoted for step in (write.format(path), _JUDGE)]
+    if command[3:]:
+        steps.append(_RUN_OWN_COMMAND)
+    return [shlex.split(path)[0] for path in quoted] if command[2] == "; ".join(steps) else []
+
+
+def _read_command(probe: Obj | None) -> list[str]:
+    return list(((probe or {}).get("exec") or {}).get("command") or ())

@@ -1,0 +1,351 @@
+"""Turns a single MariaDB into a pair across two zones, or takes back a pair that the cluster file lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+
+from hamgr.api.codes import look_up
+from hamgr.api.requests import Diagnosis, Unprotect
+from hamgr.api.status import Finding, some_of
+from hamgr.cib.instances import number_of
+from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, is_copied, mark_member, read_marks
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.objects import (
+    BUDGET,
+    POD,
+    PVC,
+    SECRET,
+    SERVICE,
+    Obj,
+    annotations_of,
+    is_terminating,
+    labels_of,
+    name_of,
+    uid_of,
+)
+from hamgr.kube.pods import has_ended, is_ready
+from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
+from hamgr.kube.services import is_headless, selects
+from hamgr.kube.volumes import SELECTED_NODE
+from hamgr.kube.workloads import LABEL_PROTECT, format_id
+from hamgr.nodes.node_set import WATCHED_ONLY
+from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.leader import ClusterText, Leader
+from hamgr.resources.adoption.pair import Pair, find_pairing
+from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PLAIN, PROTECTED, Pairing
+from hamgr.resources.adoption.resources import choose_agent, find_resources
+from hamgr.resources.adoption.second_disk import choose_node
+from hamgr.resources.adoption.shared_steps import await_stop, remove_resources, require_no_maintenance, stop_own_pod
+from hamgr.resources.adoption.steps import Change, Create, Do, Phase, Step, WriteFile, run_phases, wait_until
+from hamgr.resources.adoption.surviving_disk import find_decision
+from hamgr.resources.adoption.unreplicating import Unreplication
+from hamgr.resources.adoption.workload import AdoptionError
+
+
+@dataclass(frozen=True, slots=True)
+class Wishes:
+    zone: str = ""
+    same_zone: bool = False
+    anyway: bool = False
+
+
+class Replication:
+    """Reads what is still to do. Raises AdoptionError, KubeError, and what the leader raises."""
+
+    def __init__(self, leader: Leader, handover: Handover, wishes: Wishes) -> None:
+        self._leader, self._handover, self._kube = leader, handover, handover.kube
+        workload = self._workload = handover.workload
+        self.before = leader.read_file()
+        recorded = find_pairing(handover, leader, self.before.file)
+        self._is_new = recorded is None
+        self.pairing = pairing = recorded or self._plan_pairing()
+        self.pair = Pair(leader, handover, pairing)
+        if not self._is_new and self.pair.is_copy(self.before.file):
+            raise self._refuse(
+                "it is a copy of a pair in another namespace. Start it as a single server first, with "
+                f"`hamgr unreplicate {workload.arguments}`"
+            )
+        self.is_written = not self._is_new and pairing.clone in pairing.list_ids(self.before.file, workload)
+        marks = self.pair.read_marks()
+        if find_decision(pairing, workload.claims, marks) is not None:
+            raise self._refuse(self._explain_stale_claim())
+        self._marks, self._is_unrecorded = marks, not self._is_new and self.pair.has_lost_record()
+        has_run = self._is_unrecorded or (not self._is_new and self.pair.read_primary() is not None)
+        self.is_return = has_run and not self.is_written
+        if self.is_return and not pairing.kept and any(each.copy and not each.set for each in marks.values()):
+            self.pairing = replace(pairing, kept={"events": "true"})  # it last ran under 0.4.0, which ran the events
+        self._has_begun = not self._is_new and (self.is_written or has_run or any(its.copy for its in marks.values()))
+        self._has_old_record = self._is_new and leader.read_set_record(pairing.server) is not None
+        self._services, self._unmarks = self._find_services(), handover.make_mark_patches(given_back=False)
+        ids = set() if self.is_written else {each.id for each in find_resources(self.before.file, workload)}
+        self._without, self._removal = remove_resources(leader, self.before, ids, f"stop {workload} for a pair")
+        self.after = self.before if self.is_written else self._add_set()
+        self.zone = ""
+        self._objects = list(self._list_missing_objects(wishes))
+
+    def _refuse(self, why: str) -> AdoptionError:
+        return AdoptionError(f"cannot replicate {self._workload}: {why}")
+
+    def _plan_pairing(self) -> Pairing:
+        workload, file = self._workload, self.before.file
+        is_adopted = bool(find_resources(file, workload))
+        obstacles = [] if is_adopted else list(self._handover.find_obstacles())
+        if len(workload.claims) > 1:
+            obstacles.append(f"it writes to several claims ({some_of(workload.claims)}), and a pair copies only one")
+        for claim in self._handover.read_claims():
+            if LABEL_PROTECT in labels_of(claim):
+                obstacles.append(f"its claim is protected: run `hamgr unprotect pvc/{name_of(claim)}` first")
+            if not claim["spec"].get("volumeName"):
+                obstacles.append(f"claim {name_of(claim)} has no volume yet")
+        if obstacles:
+            raise self._refuse("; ".join(obstacles))
+        self._handover.require_current_data()
+        is_protected = labels_of(workload.obj).get(LABEL_PROTECT) == "true"
+        return Pairing.plan(
+            workload, ADOPTED if is_adopted else PROTECTED if is_protected else PLAIN, file, self._list_marked_sets()
+        )
+
+    def _list_marked_sets(self) -> set[str]:
+        """A pair that the cluster file lacks needs its ids to come back."""
+        with suppress(Forbidden):
+            claims = self._kube.list(PVC.collection(""), label_selector=LABEL_SET).items
+            marks = (read_marks(claim) for claim in claims if not is_copied(claim))
+            return {each.set for each in marks if each.copy == MEMBER}
+        return set()
+
+    def _add_set(self) -> ClusterText:
+        plain = [each for each in self._services if not is_headless(each)]
+        names = list(map(name_of, plain or self._services))
+        marked = next((each.params for each in self._marks.values() if each.params and each.copy), None)
+        text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names, marked)
+        return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
+
+    def _explain_stale_claim(self) -> str:
+        if self._is_new:
+            return f"claim {self.pairing.claims[1]} has an earlier replica's outdated data. Delete it first"
+        return f"`hamgr unreplicate {self._workload.arguments}` has not finished. Run it again"
+
+    def _find_services(self) -> list[Obj]:
+        """Return those that must lead to the primary. One that also leads to other pods cannot be changed."""
+        workload, own = self._workload, set(map(uid_of, self.pair.list_pods()))
+        pods = self._kube.list(POD.collection(workload.namespace)).items
+        others = [pod for pod in pods if uid_of(pod) not in own and not has_ended(pod)]
+        found = workload.list_selecting_services(self._kube)
+        for service in self._kube.list(SERVICE.collection(workload.namespace)).items if self._is_new else ():
+            is_lost = name_of(service) not in map(name_of, found)
+            if is_lost and any(selects(service, labels_of(pod)) for pod in pods if uid_of(pod) in own):
+                raise self._refuse(
+                    f"Service {name_of(service)} selects its pod by a label that the pair's pods will not have. "
+                    "Select by the labels of the pod template"
+                )
+        found = [each for each in found if annotations_of(each).get(ANNOTATION_ANY_ROLE) != "true"]
+        for service in found if self._is_new else ():
+            if any(service["spec"]["selector"].items() <= labels_of(pod).items() for pod in others):
+                raise self._refuse(
+                    f"Service {name_of(service)} also selects other pods, and would send clients to the replica. "
+                    f"Narrow its selector, or annotate it with {ANNOTATION_ANY_ROLE}=true"
+                )
+        return found
+
+    def _list_missing_objects(self, wishes: Wishes) -> Iterator[Create]:
+        pairing, namespace = self.pairing, self._workload.namespace
+        for kind, name in ((SECRET, pairing.object_name), (BUDGET, pairing.object_name), (PVC, pairing.claims[1])):
+            if (found := self.pair.find(kind, name)) is not None:
+                # A claim from an undone attempt never had data: `unreplicate` marks one that had.
+                if labels_of(found).get(LABEL_MADE_FOR) != pairing.stem and (self._is_new or kind is PVC):
+                    raise self._refuse(f"{kind.name} {name} exists already. Delete it")
+                if kind is PVC:
+                    self._require_zone(found, wishes.zone)
+            elif kind is PVC:
+                yield Create(kind, self._make_claim(wishes))
+            else:
+                yield Create(
+                    kind, pairing.make_budget(namespace) if kind is BUDGET else pairing.make_secret("", namespace)
+                )
+
+    def _require_zone(self, claim: Obj, wanted: str) -> None:
+        node = annotations_of(claim).get(SELECTED_NODE)
+        zone = next((each.name for each in self._leader.read_status().zones if node in each.nodes), wanted)
+        if wanted not in ("", zone):
+            raise AdoptionError(
+                f"cannot replicate {self._workload} to zone {wanted}: an earlier run has created claim "
+                f"{name_of(claim)} in zone {zone}. Leave out --zone, or unreplicate and delete that claim"
+            )
+
+    def _make_claim(self, wishes: Wishes) -> Obj:
+        status, first = self._leader.read_status(), self._handover.read_claims()[0]
+        usable = (node for node in status.nodes if not node.standby and WATCHED_ONLY not in node.attributes)
+        members = [node.name for node in usable if node.online] or list(self._leader.read_versions())
+        node, self.zone = choose_node(
+            self._kube, self._workload, first, members, wishes.zone, same_zone=wishes.same_zone
+        )
+        if fatal := next((zone for zone in status.zones if zone.stops_hamgr and not wishes.anyway), None):
+            raise self._refuse(
+                f"the loss of zone {fatal.name} could stop the pair's writes, because {fatal.stops_hamgr}. Spread "
+                "etcd's members and hamgrd over three zones, or add --anyway"
+            )
+        return self.pairing.make_claim(first, {SELECTED_NODE: node})
+
+    def check(self) -> None:
+        """Refuse what would fail, whoever carries out the steps."""
+        if self.is_written:
+            return
+        if self.is_return:
+            self._check_return()
+        self.pair.require_no_fence()
+        require_no_maintenance(self._leader)
+        if len(set(self._leader.read_versions().values())) > 1:
+            raise self._refuse("finish the upgrade of hamgr first")
+
+    def _check_return(self) -> None:
+        if not self.before.is_applied and self._leader.has_resource_records():  # a new file would stop them
+            raise self._refuse("hamgr has records of resources but no cluster file: run `hamgr config restore`")
+        lost = {each.primary_claim for each in self._marks.values()} & set(self.pairing.claims) - self._marks.keys()
+        for name in self._marks if lost else ():
+            raise self._refuse(
+                f"the last primary's claim {min(lost)} does not exist. To go on without its later writes, run "
+                f"`hamgr use-disk {name} --accept-loss -n {self._workload.namespace}`"
+            )
+
+    def check_server(self) -> list[str]:
+        """Have the leader query the running server, and keep its settings for the pair. Return the warnings."""
+        if self.is_written:
+            return []
+        if self.is_return:
+            if any(each.params for each in self._marks.values()):
+                return []
+            return self.guess_server("the pair has no record of its settings") or [
+                "the claims have no record of the pair's last parameters, so it gets those that `replicate` gave it. "
+                "Set again any that you have changed since"
+            ]
+        diagnosis = self._leader.diagnose(self.after.text)
+        self._refuse_obstacles(diagnosis, is_prepared=False)
+        kept = next((each.params for each in diagnosis.servers if self.pairing.has_part(each.instance)), None)
+        if kept is None:
+            if any(is_ready(pod) and not is_terminating(pod) for pod in self._workload.list_pods(self._kube)):
+                raise self._refuse(
+                    "the leader has not queried its server. Check that only one pod uses its claim, and that hamgrd "
+                    "is as new as this command (`hamgr version`)"
+                )
+            warnings = self.guess_server("it does not run")
+        else:
+            guessed, warnings, self.pairing = self.after.text, [], replace(self.pairing, kept=kept)
+            self.after = self._add_set()
+            diagnosis = diagnosis if self.after.text == guessed else self._leader.diagnose(self.after.text)
+        self._refuse_obstacles(diagnosis, is_prepared=not (self._objects or self.pair.find_unbound()))
+        notes = (each for each in self._select(diagnosis) if each.code in ("agent-note", "set-needs-api-server"))
+        return [*warnings, *(each.text for each in notes if not number_of(each.resource))]
+
+    def guess_server(self, why: str) -> list[str]:
+        """Rely on the template, because the server cannot be asked. Return the warnings."""
+        if self.pairing.kept:
+            return []
+        if choose_agent(self._workload)[0] != "mariadb" and not self._has_begun:
+            raise self._refuse(f"its template does not look like a MariaDB's, and the server was not asked: {why}")
+        return [
+            f"the server was not checked, because {why}. The pair's settings come from its arguments alone: check "
+            "the parameter `events`, which runs the event scheduler"
+        ]
+
+    def _select(self, diagnosis: Diagnosis) -> list[Finding]:
+        return [each for each in diagnosis.findings if not each.resource or self.pairing.has_part(each.resource)]
+
+    def _refuse_obstacles(self, diagnosis: Diagnosis, *, is_prepared: bool) -> None:
+        """is_prepared: whether the Secret and the replica's disk exist, without which no instance could start."""
+        for each in self._select(diagnosis):
+            is_premature = not is_prepared and (each.code == "start-impossible" or number_of(each.resource))
+            if look_up(each.code).refuses and not is_premature:
+                other = f". `hamgr protect {self._workload}` works with any server, version and image"
+                raise self._refuse(each.text + (other if each.code == "not-replicable" else ""))
+
+    def _check_start(self) -> None:
+        self._refuse_obstacles(self._leader.diagnose(self.after.text), is_prepared=True)
+
+    def list_phases(self) -> list[Phase]:
+        """A failure or Ctrl-C before the primary serves restores the single database. Later, the leader goes on."""
+        handover, workload, pairing = self._handover, self._workload, self.pairing
+        undo = None if self._has_begun else self._undo
+        write = WriteFile(self._without.text, self.after.text, f"replicate {workload} -n {workload.namespace}")
+        # The marks follow the revision: `unreplicate` takes marks without a history for a store that was lost.
+        marks = [pairing.patch_claim(workload.namespace, number, mark_member(pairing.server)) for number in (0, 1)]
+        start: list[Step] = [
+            *map(Change, marks),
+            wait_until(
+                handover,
+                f"the primary serves. If it fails, use `hamgr unreplicate {self._workload.arguments}`",
+                self.pair.find_unpromoted,
+            ),
+        ]
+        copy = Do(
+            "Wait until the replica can take over.", partial(handover.wait, self.pair.find_uncopied, per_answer=True)
+        )
+        conversion = [
+            Phase("Step 1 of 5: creating the replica's disk", list(self._prepare()), undo),
+            Phase("Step 2 of 5: stopping the single database", list(self._stop_single()), undo),
+            Phase("Step 3 of 5: adding the pair to the cluster file", [write], undo),
+        ]
+        if self.is_return:
+            return [
+                Phase("Step 1 of 3: adding the pair to the cluster file", [*self._prepare_return(), write]),
+                Phase("Step 2 of 3: waiting for the primary", start),
+                Phase("Step 3 of 3: waiting for the replica. The primary serves", [copy]),
+            ]
+        return [
+            *([] if self.is_written else conversion),
+            Phase("Step 4 of 5: starting the primary", start, undo),
+            Phase("Step 5 of 5: copying the data. The primary serves, and Ctrl-C does not stop the copy", [copy]),
+        ]
+
+    def run(self) -> None:
+        run_phases(self.list_phases(), self._handover, self._leader)
+
+    def _prepare(self) -> Iterator[Step]:
+        """Everything that can fail while the single database still serves."""
+        workload, server = self._workload, self.pairing.server
+        if self._has_old_record:
+            yield Do("", partial(self._leader.forget_set, server), (f"hamgr forget-set {server}",))
+        yield Change(self.pairing.record_on(workload))
+        yield from self._objects
+        yield wait_until(self._handover, f"claim {self.pairing.claims[1]} is Bound", self.pair.find_unbound)
+        command = f"hamgr replicate {workload} -n {workload.namespace} --dry-run"
+        yield Do("Check that the pair could start. Do not go on if this fails:", self._check_start, (command,))
+
+    def _prepare_return(self) -> Iterator[Step]:
+        """Without a record or a marked primary, the leader would take the set for a new one."""
+        workload, pairing = self._workload, self.pairing
+        yield Change(pairing.record_on(workload))
+        yield from self._objects
+        yield wait_until(self._handover, f"claim {pairing.claims[1]} is Bound", self.pair.find_unbound)
+        if self._is_unrecorded and not any(each.primary_claim for each in self._marks.values()):
+            unknown = mark_member(pairing.server, UNKNOWN_PRIMARY)
+            yield from (Change(pairing.patch_claim(workload.namespace, number, unknown)) for number in (0, 1))
+        yield from stop_own_pod(self._handover)
+        yield from map(Change, self._unmarks)
+        yield from (Change(workload.lend_service(each, parked_too=False)) for each in self._services)
+
+    def _stop_single(self) -> Iterator[Step]:
+        """A disk that is still attached stays so: the primary starts on its node, as after a restart of its pod."""
+        leader, workload = self._leader, self._workload
+        if LABEL_PROTECT in labels_of(workload.obj):
+            order = Unprotect(format_id(workload.namespace, workload.kind, workload.name))
+            yield Do("", partial(leader.ask, order), (f"hamgr unprotect {workload} -n {workload.namespace}",))
+            yield Change(workload.make_own_patch({"metadata": {"labels": {LABEL_PROTECT: None}}}))
+        yield from self._removal
+        if self.pairing.mode == ADOPTED:
+            yield await_stop(self._handover, leader)
+        yield from stop_own_pod(self._handover)
+        yield from map(Change, self._unmarks)
+        yield from (Change(workload.lend_service(each, parked_too=False)) for each in self._services)
+
+    def _undo(self) -> None:
+        handover = self._handover.reread_for_undo()
+        if Pairing.read(handover.workload) is not None:
+            handover.report(
+                f"The pair did not start. Restoring {self._workload}; if that fails, run "
+                f"`hamgr unreplicate {self._workload.arguments}`."
+            )
+            Unreplication(self._leader, handover, keep=0).run()
+            handover.report(f"{self._workload} is a single database again.")

@@ -1,0 +1,73 @@
+"""Chooses where the replica of a single database gets its disk."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+
+from hamgr.api.status import some_of
+from hamgr.kube.affinity import why_not_for_volume
+from hamgr.kube.errors import Forbidden, NotFound
+from hamgr.kube.fit import Forecast
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import ZONE
+from hamgr.kube.objects import NODE, POD, PV, STORAGE_CLASS, Obj, labels_of, name_of
+from hamgr.kube.occupancy import Occupancy
+from hamgr.kube.occupants import Occupant
+from hamgr.kube.pods import has_ended, is_parked, node_of
+from hamgr.resources.adoption.workload import AdoptionError, Workload
+
+
+def choose_node(
+    kube: Kube, workload: Workload, claim: Obj, members: Collection[str], zone: str, *, same_zone: bool
+) -> tuple[str, str]:
+    """Return a node for the replica, and its zone. Raises AdoptionError, KubeError.
+
+    members: the nodes that hamgr may use. zone: the one that the user wants, if any.
+    """
+    nodes = {name_of(node): node for node in kube.list(NODE.collection()).items}
+    zones = {name: labels_of(node).get(ZONE, "") for name, node in nodes.items()}
+    hosts = {node_of(pod) for pod in workload.list_pods(kube) if not is_parked(pod)}
+    pv, refusal = kube.get(PV.path(claim["spec"]["volumeName"])), f"cannot replicate {workload}"
+    is_zonal = bool(pv["spec"].get("nodeAffinity"))
+    homes = [name for name, node in nodes.items() if not why_not_for_volume(pv, node)] if is_zonal else hosts
+    taken = {zones.get(name, "") for name in homes}
+    if zone in taken - {""} and not same_zone:
+        raise AdoptionError(f"{refusal}: its disk is in zone {zone} already. Name another zone, or add --same-zone")
+    allowed = [name for name in members if name in nodes and name not in hosts and zone in ("", zones[name])]
+    others = [name for name in allowed if zones[name] and zones[name] not in taken]
+    if others and is_zonal and not _binds_late(kube, claim):
+        if not same_zone:
+            raise AdoptionError(
+                f"{refusal}: StorageClass {claim['spec'].get('storageClassName')} chooses a disk's zone itself. It "
+                "needs volumeBindingMode WaitForFirstConsumer; with --same-zone, any zone is accepted"
+            )
+        others = []
+    template = workload.spec["template"]
+    metadata = {"name": f"{workload.name}-replica", "namespace": workload.namespace, "labels": workload.pod_labels}
+    forecast = Forecast(Occupancy(nodes.values(), _list_occupants(kube, workload)), nodes)
+    refusals: dict[str, str] = {}
+    for wanted in (others, allowed) if same_zone else (others,):
+        found = forecast.place({"metadata": metadata, "spec": template["spec"]}, [], "", wanted)
+        if found.fitting:
+            return found.fitting[0], zones[found.fitting[0]]
+        refusals |= found.refusals
+    why = f" ({some_of([f'{node}: {text}' for node, text in refusals.items()])})" if refusals else ""
+    where = f"zone {zone}" if zone else "the cluster" if same_zone else "another zone"
+    remedy = "" if same_zone else ", or accept a pair that survives only a node's loss with --same-zone"
+    raise AdoptionError(f"{refusal}: no other node in {where} could run the replica{why}. Add one{remedy}")
+
+
+def _binds_late(kube: Kube, claim: Obj) -> bool:
+    with suppress(NotFound):
+        if name := claim["spec"].get("storageClassName"):
+            return bool(kube.get(STORAGE_CLASS.path(name)).get("volumeBindingMode") == "WaitForFirstConsumer")
+    return False
+
+
+def _list_occupants(kube: Kube, workload: Workload) -> list[Occupant]:
+    try:
+        pods = kube.list(POD.collection()).items
+    except Forbidden:
+        pods = kube.list(POD.collection(workload.namespace)).items
+    return [Occupant.of(pod) for pod in pods if not has_ended(pod)]

@@ -1,0 +1,1 @@
+"""Decides what a live cluster does next. `hamgr.resources.planner.stages.plan` is the entry point. Pure."""

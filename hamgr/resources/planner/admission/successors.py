@@ -1,0 +1,36 @@
+"""Finds the switchovers that the agent must check before clients are taken from the primary."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from hamgr.cib.instances import base_of
+from hamgr.cib.transition import GraphAction
+from hamgr.clusterfile.agents import name_of
+from hamgr.resources.executor.sets import SUCCESSOR, UNPROMOTED
+from hamgr.resources.planner.admission.replacements import find_unavoidable
+from hamgr.resources.planner.draft import Draft
+
+
+def find_switchovers_to_check(draft: Draft) -> Iterator[tuple[GraphAction, GraphAction]]:
+    """Yield each demotion, with the successor in its meta, and its promotion. `hamgr switchover` checks by itself."""
+    requested = {request.resource for request in draft.plan.records.overrides.orders if request.name == "switchover"}
+    for name in (each for each in draft.find_sets("demote") if each not in requested):
+        own = {a.task: a for a in draft.plan.runnable.actions if a.kind == "rsc" and base_of(a.resource) == name}
+        demotion, promotion = own.get("demote"), own.get("promote")
+        if not (demotion and promotion and demotion.agent) or demotion.resource in draft.activity.forced:
+            continue
+        replicas = {(peer.instance, peer.node) for peer in draft.get_peers(name) if peer.role == UNPROMOTED}
+        has_check = name_of(demotion.agent) in draft.activity.switchover_agents
+        if has_check and (promotion.resource, promotion.node) in replicas and _can_wait(draft, demotion, promotion):
+            yield replace(demotion, meta={**demotion.meta, SUCCESSOR: promotion.resource}), promotion
+
+
+def _can_wait(draft: Draft, demotion: GraphAction, promotion: GraphAction) -> bool:
+    """Return whether the primary and its clients' Service still serve, and no recovery needs the switchover."""
+    whole = draft.plan.transition
+    kept = find_unavoidable(draft, [promotion])
+    deferred = [action for action in whole.actions if action.kind == "rsc" and action.id not in kept]
+    serving = {action.resource for action in deferred if action.task == "stop"}
+    return demotion.id not in kept and all(action.resource in serving for action in deferred if action.task == "start")

@@ -1,0 +1,54 @@
+"""Runs the planner beside the control loop."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+
+from hamgr.resources.planner.result import Plan
+from hamgr.resources.planner.snapshot import Snapshot
+from hamgr.resources.planner.stages import plan
+from hamgr.threads.apart import Submit
+
+_PATIENCE_S = 3.0  # for which a decision may be put off by questions that keep changing
+_HANGS_S = 15.0  # after which an answer is taken not to come
+
+
+class BackgroundPlanner:
+    """Plans in another thread, while the loop goes on with requests and lost nodes. Used by the control thread alone.
+
+    A plan is returned only for a snapshot equal to the one it was made from, so a stale plan never runs.
+    """
+
+    def __init__(self, submit: Submit, clock: Callable[[], float]) -> None:
+        self._submit = submit
+        self._clock = clock
+        self._job: tuple[Snapshot, Future[Plan]] | None = None
+        self._began = 0.0
+
+    @property
+    def awaited(self) -> bool:
+        """Whether a round has ended without the plan that it asked for."""
+        return self._job is not None
+
+    @property
+    def pending(self) -> bool:
+        """Whether that plan is still being made."""
+        return self._job is not None and not self._job[1].done() and self._clock() - self._began < _HANGS_S
+
+    def poll(self, snapshot: Snapshot) -> Plan | None:
+        """Return the plan, or None if it is not ready. Raises what `plan` raises."""
+        if self._job is None:
+            self._began = self._clock()
+        future = self._job[1] if self._job is not None and self._job[0] == snapshot else None
+        if self._clock() - self._began >= (_PATIENCE_S if future is None else _HANGS_S):
+            return plan(snapshot)  # a loop that hangs here loses the lead, as it should
+        if future is None:
+            future = self._submit(partial(plan, snapshot))
+            self._job = snapshot, future
+        return future.result() if future.done() else None
+
+    def forget(self) -> None:
+        """The plan was taken, or is no longer wanted."""
+        self._job = None

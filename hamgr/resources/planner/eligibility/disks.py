@@ -1,0 +1,62 @@
+"""Filters on a resource's disks: their other users, and their CSI drivers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from hamgr.cib import history
+from hamgr.cib.model import Primitive
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.pod_specs import claims_used
+from hamgr.cluster.tree import primitives
+from hamgr.resources.claims import shared_disks
+from hamgr.resources.planner.eligibility.situation import EVERY_NODE, Exclusion, Situation
+from hamgr.resources.scheduler.unpack.status import unpack
+
+
+def exclude_second_writers(situation: Situation) -> Iterator[Exclusion]:
+    active = {entry.id for state in situation.cib.node_states for entry in state.resources if history.is_active(entry)}
+    modes = {name: claim.access_modes for name, claim in situation.claims.items()}
+    for sharing in shared_disks(situation.cib, situation.workloads, modes, active) if modes else ():
+        yield from (Exclusion(name, EVERY_NODE, sharing.why) for name in sharing.others)
+
+
+def exclude_users_of_kept_disks(situation: Situation) -> Iterator[Exclusion]:
+    """An unmanaged instance keeps the disks of its earlier definition. `ordering.disks` stops a managed one first."""
+    cib = situation.cib
+    uses = {primitive.id: holdings_of(primitive).exclusive for primitive in primitives(cib)}
+    kept = {
+        (entry.id, state.name): holdings_of(entry.started).exclusive - uses.get(entry.id, frozenset())
+        for state in cib.node_states
+        for entry in state.resources
+        if entry.started is not None and history.is_active(entry)
+    }
+    if not any(kept.values()):
+        return
+    for node in unpack(cib, situation.snapshot.now).nodes:
+        for instance in (each.history_id for each in node.running if not each.managed):
+            why = f"{instance} has its disk on {node.name}, and is unmanaged there"
+            for name, wanted in uses.items():
+                if name != instance and wanted & kept.get((instance, node.name), frozenset()):
+                    yield Exclusion(name, EVERY_NODE, why)
+
+
+def exclude_missing_drivers(situation: Situation) -> Iterator[Exclusion]:
+    """A resource that already has a disk of that driver on the node may stay: nothing could unmount the disk."""
+    cib = situation.cib
+    installed = {name: node.drivers for name, node in situation.nodes.items() if node.restrictions is not None}
+    known = frozenset().union(*installed.values())
+    lacking = {name: known - drivers for name, drivers in installed.items() if drivers != known}
+    there = {n: {each.id for each in history.node_state(cib, n).resources if history.may_run(each)} for n in lacking}
+    for top in cib.resources if lacking else ():
+        needs = {part.id: _list_drivers(situation, part) for part in primitives(replace(cib, resources=(top,)))}
+        for node, drivers in lacking.items():
+            in_use = (needs[name] for name in needs.keys() & there[node])
+            if missing := drivers.intersection(set().union(*needs.values())).difference(*in_use):
+                yield Exclusion(top.id, node, f"node {node} lacks the CSI driver {min(missing)}")
+
+
+def _list_drivers(situation: Situation, primitive: Primitive) -> set[str]:
+    used = claims_used(primitive, situation.workloads, situation.snapshot.agents)
+    return {situation.claims[claim].driver for claim in used if claim in situation.claims}

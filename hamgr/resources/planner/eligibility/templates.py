@@ -1,0 +1,108 @@
+"""Filters on node selectors, node affinity and the zones of disks.
+
+A resource may have two templates: the one that last served, and the current one. That of its next start counts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
+from functools import cache, partial
+from typing import Any, NamedTuple
+
+from hamgr.cib.model import Location, Primitive
+from hamgr.cib.scores import INFINITY
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.pod_specs import claims_used, pod_spec
+from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
+from hamgr.kube.volumes import Claim
+from hamgr.resources.planner.eligibility.situation import Exclusion, Situation
+from hamgr.resources.present import running_on
+from hamgr.resources.scheduler.engine import assign_nodes
+
+_Excluded = Mapping[str, Mapping[str, str]]  # instance: node: why
+_OF_SERVED = " in the template that last served (hamgr's command `restart` applies the new one)"
+
+
+class Choice(NamedTuple):
+    """The nodes that each of a resource's two templates excludes, with the reasons."""
+
+    served: Mapping[str, str]
+    current: Mapping[str, str]
+    tries_current: bool
+
+
+def exclude_mismatches(situation: Situation) -> Iterator[Exclusion]:
+    for name, nodes in TemplateFit(situation).list_excluded().items():
+        yield from (Exclusion(name, node, why) for node, why in nodes.items())
+
+
+class TemplateFit:
+    """choices: the instances whose two templates fit different nodes."""
+
+    def __init__(self, situation: Situation) -> None:
+        self._situation = situation
+        self._list_running = cache(partial(running_on, situation.cib, now=situation.snapshot.now))
+        self._current: dict[str, Mapping[str, str]] = {}
+        self.choices: dict[str, Choice] = {}
+        for primitive in situation.snapshot.configured.primitives.values():
+            claims = claims_used(primitive, situation.workloads, situation.snapshot.agents)
+            self._current[primitive.id] = self._judge_nodes(pod_spec(primitive, situation.workloads), claims)
+            if choice := self._compare_templates(primitive, claims):
+                self.choices[primitive.id] = choice
+
+    @property
+    def depends_on_records(self) -> bool:
+        """Whether a stop or a lost node may exclude further nodes."""
+        return bool(self.choices) or self._spare_running(self._current) != self._current
+
+    def list_excluded(self) -> _Excluded:
+        """Go by the template that is due, or by the other one if only that gets a node. What runs may stay."""
+        choices, spare = self.choices, self._spare_running
+        due = self._current | {name: each.served for name, each in choices.items() if not each.tries_current}
+        trials = {name: each.current for name, each in choices.items() if each.tries_current}
+        if choices and (stranded := choices.keys() & self._find_unplaced({**spare(due), **trials})):
+            other = {name: choices[name].served if name in trials else choices[name].current for name in stranded}
+            due |= {name: other[name] for name in stranded - self._find_unplaced(spare(due | other))}
+        return spare(due)
+
+    def find_misfits(self) -> dict[str, str]:
+        """Return the instances that would get no node because of their current template, each with the reason."""
+        trials = {name: each.current for name, each in self.choices.items() if each.current}
+        if not trials:
+            return {}
+        excluded = self.list_excluded()
+        stranded = trials.keys() & self._find_unplaced({**excluded, **trials}) - self._find_unplaced(excluded)
+        return {name: min(trials[name].values()) for name in sorted(stranded)}
+
+    def _compare_templates(self, primitive: Primitive, claims: Collection[Claim]) -> Choice | None:
+        held, served = holdings_of(primitive), self._situation.facts.served.get(primitive.id)
+        if served is None or not held.has_pod or served.source != f"{held.namespace}/{held.workload}":
+            return None
+        tries_current = served.planned or not (held.workload or served.rejected)
+        if tries_current and not set(served.claims) <= set(claims):
+            return None  # the agent never goes back to other data
+        old, new = self._judge_nodes(served.spec, served.claims), self._current[primitive.id]
+        old = {node: why if node in new else why + _OF_SERVED for node, why in old.items()}
+        return None if old.keys() == new.keys() else Choice(old, new, tries_current)
+
+    def _judge_nodes(self, spec: Mapping[str, Any], claims: Iterable[Claim]) -> dict[str, str]:
+        volumes = [self._situation.claims[claim].volume for claim in claims if claim in self._situation.claims]
+        found = {}
+        for name, node in self._situation.node_objects.items():
+            reasons = (why_not_for_volume(volume, node) for volume in volumes)
+            if why := why_not_for_pod(spec, node) or next(filter(None, reasons), ""):
+                found[name] = why
+        return found
+
+    def _spare_running(self, excluded: _Excluded) -> _Excluded:
+        return {
+            name: {node: why for node, why in nodes.items() if name not in self._list_running(node)}
+            for name, nodes in excluded.items()
+        }
+
+    def _find_unplaced(self, excluded: _Excluded) -> set[str]:
+        cib, pairs = self._situation.cib, ((name, node) for name in excluded for node in excluded[name])
+        bans = (Location(f"trial-{name}-on-{node}", name, node=node, score=-INFINITY) for name, node in pairs)
+        placed = assign_nodes(replace(cib, constraints=(*cib.constraints, *bans)), self._situation.snapshot.now)
+        return {leaf.id for top in placed.resources for leaf in top.leaves() if leaf.assigned_to is None}

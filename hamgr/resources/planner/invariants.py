@@ -1,0 +1,131 @@
+"""The last stage: checks the runnable actions, independently of the stages that produced them.
+
+A violation is a defect in an earlier stage. It blocks the offending action and what depends on it; the rest runs.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping
+
+from hamgr.cib import history
+from hamgr.cib.directives import PassFence
+from hamgr.cib.instances import base_of
+from hamgr.cib.transition import GraphAction
+from hamgr.cluster.footprint import holdings_of, holds_disk
+from hamgr.cluster.graph import following, reached, walkable, with_what_waits
+from hamgr.cluster.ties import list_mandatory_orders
+from hamgr.resources.isolated import find_isolated
+from hamgr.resources.planner.actions import remove_actions
+from hamgr.resources.planner.admission.stage import keep_serving, narrow
+from hamgr.resources.planner.draft import Draft
+from hamgr.resources.present import present
+from hamgr.resources.scheduler.state import constants
+
+_Place = tuple[str, str]  # instance and node
+_Violations = Iterator[tuple[GraphAction, str]]
+
+
+class _Timeline:
+    """What is active when an action begins: the recorded state, changed by the actions that precede it."""
+
+    def __init__(self, draft: Draft) -> None:
+        self.draft = draft
+        runnable = draft.plan.runnable
+        self._actions = {action.id: action for action in runnable.actions}
+        self._before = following((then, first) for first, then in runnable.edges)
+        reachable = (self._actions[each] for each in sorted(walkable(runnable.actions, runnable.edges)))
+        self.checked = [a for a in reachable if a.kind == "rsc" and a.task in ("start", "promote")]
+        self.work = present(draft.plan.cib, draft.snapshot.now)
+        self._places: dict[tuple[str, str], set[_Place]] = defaultdict(set)  # by task and primitive
+        for leaf in (leaf for top in self.work.resources for leaf in top.leaves()):
+            places = {(leaf.id if leaf.settings.unique else base_of(leaf.id), node.name) for node in leaf.running_on}
+            self._places["start", base_of(leaf.id)] |= places
+            if leaf.role == constants.PROMOTED:
+                self._places["promote", base_of(leaf.id)] |= places
+        self._passed = {(each.resource, each.node) for each in draft.plan.cib.directives if isinstance(each, PassFence)}
+        for place in self._passed - find_isolated(draft.plan.records):
+            if place in self._places["start", name := base_of(place[0])]:
+                self._places["promote", name].add(place)  # on a lost node, only the proof rules that role out
+
+    def list_preceding(self, action: GraphAction) -> list[GraphAction]:
+        return [self._actions[each] for each in reached(self._before, [action.id]) - {action.id}]
+
+    def find_active(self, task: str, primitive: str, preceding: Collection[GraphAction]) -> set[_Place]:
+        """Return where a primitive is started, or promoted, after these actions."""
+        ends, begins = (("stop",), ("start", "migrate_from")) if task == "start" else (("stop", "demote"), (task,))
+        fenced = {action.node for action in preceding if action.task == "stonith"}
+        own = [action for action in preceding if base_of(action.resource) == primitive]
+        left = {place for place in self._places[task, primitive] if place[1] not in fenced}
+        # A stop that passes a fence is only implied, and ends nothing.
+        left -= {(action.resource, action.node) for action in own if action.task in ends} - self._passed
+        return left | {(action.resource, action.node) for action in own if action.task in begins}
+
+
+def _check_single_writer(timeline: _Timeline) -> _Violations:
+    """An instance that uses a disk starts only after it has ended on all other nodes, under any name."""
+    draft = timeline.draft
+    holders: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for entry in (entry for state in draft.plan.records.member_states for entry in state.resources):
+        if entry.started and history.is_active(entry) and holds_disk(draft.snapshot.agents, entry.started):
+            for disk in holdings_of(entry.started).disks:
+                holders[disk].add(entry.id)
+    starts = [action for action in timeline.checked if action.task == "start" and holdings_of(action).exclusive]
+    for start in (each for each in starts if draft.configured.unique.get(each.resource) is not False):
+        held = holdings_of(start).disks if holds_disk(draft.snapshot.agents, start) else ()
+        rivals, preceding = {start.resource}.union(*(holders[disk] for disk in held)), timeline.list_preceding(start)
+        stopped = [action for action in preceding if action.task != "start"]
+        active = {place for name in rivals for place in timeline.find_active("start", base_of(name), stopped)}
+        active |= {(other.resource, other.node) for other in starts if other.resource == start.resource}
+        for name, node in sorted(active):
+            if name in rivals and node != start.node:
+                yield start, f"{name} may still use the disk on {node}"
+
+
+def _check_single_primary(timeline: _Timeline) -> _Violations:
+    """A promotion never takes a clone beyond its `promoted-max`. An isolated primary does not count."""
+    promotions = [a for a in timeline.checked if a.task == "promote" and timeline.draft.has_roles(a.resource)]
+    for action in promotions:
+        name = base_of(action.resource)
+        clone = timeline.work.by_id[timeline.draft.configured.clones[name]].clone
+        others = timeline.find_active("promote", name, [*timeline.list_preceding(action), *promotions])
+        others -= {(action.resource, action.node)}
+        if clone is not None and others and len(others) >= clone.promoted_max:
+            yield action, "{} may still be promoted on {}".format(*min(others))
+
+
+def _check_mandatory_orders(timeline: _Timeline) -> _Violations:
+    """A start or a promotion runs only while all that is ordered before it is active."""
+    draft = timeline.draft
+    for order, firsts, thens in list_mandatory_orders(draft.configured.cib):
+        task = order.first_action
+        if task not in ("start", "promote"):
+            continue
+        needed = [name for name in firsts if task == "start" or draft.has_roles(name)]
+        guarded = thens[:1] if order.then_action == "start" else thens
+        for action in (a for a in timeline.checked if a.task == order.then_action and base_of(a.resource) in guarded):
+            preceding = timeline.list_preceding(action)
+            if missing := [name for name in needed if not timeline.find_active(task, name, preceding)]:
+                yield action, f"order {order.id} requires the {task} of {missing[0]} first"
+
+
+INVARIANTS: Mapping[str, Callable[[_Timeline], _Violations]] = {
+    "single-writer": _check_single_writer,
+    "single-primary": _check_single_primary,
+    "mandatory-order": _check_mandatory_orders,
+}
+
+
+def enforce_invariants(draft: Draft) -> None:
+    plan = draft.plan
+    if not any(action.task in ("start", "promote") for action in plan.runnable.actions):
+        return
+    timeline = _Timeline(draft)
+    for code, check in INVARIANTS.items():
+        for action, reason in check(timeline):
+            blocked = with_what_waits(plan.runnable.edges, [action.id])
+            if narrow(plan, remove_actions(plan.runnable, blocked), code, reason):
+                plan.violations += (plan.waiting[action.id],)
+    if plan.violations:
+        keep_serving(draft)
+        plan.replan = plan.replan or "a blocked action may be safe now"

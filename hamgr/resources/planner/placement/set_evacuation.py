@@ -1,0 +1,71 @@
+"""Gets a set's primary off a cordoned node when all of its replicas are on cordoned nodes too.
+
+One replica moves to a node without a cordon, and `node_bans` gives it the role once it is in sync. If only the
+primary's instance has such a node, the primary first hands over to a replica, and then moves as a replica itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+
+from hamgr.cib import history
+from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.model import Cib, Clone, Primitive
+from hamgr.cluster.node_rules import CORDONED, EVACUATED, LEAVES_LAST, NodeRule
+from hamgr.cluster.tree import tree
+from hamgr.resources.executor.sets import AILING, PROMOTED
+from hamgr.resources.planner.draft import Draft
+from hamgr.resources.planner.placement.spread import assign_instances, find_sets, list_active
+from hamgr.resources.present import unmanaged
+
+Assemble = Callable[[tuple[NodeRule, ...]], Cib]
+
+
+def evacuate_sets(draft: Draft, cib: Cib, rules: tuple[NodeRule, ...], assemble: Assemble) -> Iterator[NodeRule]:
+    """Yield further rules. `cib` is `assemble(rules)`."""
+    cordons = [rule for rule in rules if rule.code == CORDONED]
+    for clone in find_sets(cib).values() if cordons else ():
+        if reasons := {rule.node: rule.why for rule in cordons if rule.resource == clone.id}:
+            yield from _evacuate_set(draft, cib, clone, reasons, lambda more: assemble((*rules, *more)))
+
+
+def _evacuate_set(
+    draft: Draft, cib: Cib, clone: Clone, cordoned: Mapping[str, str], assemble: Assemble
+) -> tuple[NodeRule, ...]:
+    hosts = {number_of(entry.id) or 0: node for node, entry in list_active(clone, cib)}
+    if not hosts or not cordoned.keys() >= set(hosts.values()):
+        return ()
+    now, members = draft.snapshot.now, [part.id for part in tree(clone) if isinstance(part, Primitive)]
+    placed = {number or 0: node for number, node in assign_instances(cib, now)[clone.id].items()}
+    is_stuck = len(placed) > 1 and cordoned.keys() >= set(placed.values()) and hosts.keys() <= placed.keys()
+    if not is_stuck or any(base_of(name) in members for name, _ in unmanaged(cib, now)):
+        return ()
+    moves, nodes = {}, sorted(set(placed.values()))  # a cordon alone keeps no instance off the node of another
+    starting = [number for number, node in placed.items() if hosts.get(number) != node]
+    for number in sorted(starting or placed):
+        bans = tuple(
+            NodeRule(EVACUATED, f"{name}:{number}", node, cordoned[node]) for name in members for node in nodes
+        )
+        trial = assign_instances(assemble(bans), now)[clone.id]
+        if number in trial and trial[number] not in cordoned and trial | {number: placed[number]} == placed:
+            moves[number] = bans
+    # These do not depend on the roles, so they also hold between a demotion and the promotion.
+    staying = sorted(set(nodes) - {placed[number] for number in moves}) if len(moves) == 1 and not starting else []
+    last = tuple(NodeRule(LEAVES_LAST, clone.id, node, cordoned[node]) for node in staying)
+    primary = _find_steady_primary(draft, members)
+    chosen = next((bans for number, bans in moves.items() if primary not in (None, number)), ())
+    draft.plan.poll |= bool(moves and not chosen)  # the end of a switchover causes no new plan
+    return last + chosen
+
+
+def _find_steady_primary(draft: Draft, members: list[str]) -> int | None:
+    """Return the primary's number, unless a replica may have to take over from it in a moment."""
+    running = (action for action in draft.activity.running_actions if base_of(action.resource) in members)
+    if any(action.task in ("demote", "promote") for action in running):
+        return None
+    for peer in (peer for member in members for peer in draft.get_peers(member)):
+        if peer.role == PROMOTED and peer.score > 0 and not (peer.lost or peer.untended):
+            state = draft.plan.records.state(peer.node)
+            has_failed = any(history.awaits_stop(state, f"{member}:{peer.number}") for member in members)
+            return None if has_failed or peer.attributes.get(f"{AILING}{peer.instance}") else peer.number
+    return None

@@ -1,0 +1,59 @@
+"""The planner's output."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from hamgr.cib.model import Cib
+from hamgr.cib.transition import GraphAction, SummaryLine, Transition
+from hamgr.cluster.records import Records
+from hamgr.resources.planner.actions import ASIDES
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Why an action does not run now: a code for programs, a sentence for people."""
+
+    code: str
+    resource: str
+    task: str
+    node: str
+    reason: str
+
+    def __str__(self) -> str:
+        return f"{self.task} of {self.resource}{self.node and f' on {self.node}'} waits: {self.reason}"
+
+
+@dataclass(slots=True)
+class Plan:
+    """Each stage fills in its part. The controller persists `records`, then dispatches `runnable`."""
+
+    records: Records
+    cib: Cib = field(default_factory=Cib)  # the scheduler's final input, with the directives
+    transition: Transition = field(default_factory=Transition)  # all actions, including those that wait
+    runnable: Transition = field(default_factory=Transition)
+
+    # Placement
+    wanted_waits: frozenset[str] | None = None  # the starts that still wait for an object; None: as before
+    probed_pods: Mapping[str, str] = field(default_factory=dict)  # resource: node where its parked pod gets a probe
+    assumed_running: tuple[tuple[str, str], ...] = ()  # (instance, node) that `records` now count as running
+
+    # Replication
+    postponed: tuple[Wait, ...] = ()  # restarts and role changes that directives keep out of `transition`
+    later_restarts: tuple[SummaryLine, ...] = ()  # the rest of a rolling restart
+    wanted_demotions: frozenset[str] = frozenset()  # primitives that the constraints alone would demote
+    poll: bool = False  # plan again after a pause, since no event may announce that a replica is ready
+
+    # Admission and invariants
+    waiting: dict[int, Wait] = field(default_factory=dict)  # by action id: `transition` minus `runnable`
+    checks: tuple[GraphAction, ...] = ()  # the actions that their agents must check before a voluntary stop
+    cancelled: tuple[GraphAction, ...] = ()  # running starts that a planned stop ends
+    violations: tuple[Wait, ...] = ()
+    awaits_probes: bool = False
+    replan: str = ""  # why another plan is needed after this one
+
+    def list_waits(self) -> list[Wait]:
+        """Return the waits that an operator cares about: no monitors, notifications or pseudo actions."""
+        actions = (each for each in self.transition.actions if each.kind == "rsc" and each.task not in ASIDES)
+        return [*self.postponed, *(self.waiting[each.id] for each in actions if each.id in self.waiting)]

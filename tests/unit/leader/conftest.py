@@ -1,0 +1,1 @@
+from fixtures.quiet_log import quiet_log  # noqa: F401

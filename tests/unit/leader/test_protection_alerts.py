@@ -1,0 +1,147 @@
+"""Which changes of a verdict people are notified of."""
+
+import pytest
+from fixtures.checked_world import MemoryStore
+
+from hamgr.alerts.message import format_line, message_of
+from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.api.verdict import Verdicts
+from hamgr.leader.status.protection_alerts import FLAPPING_LASTS_S, KEY, LASTS_S, ProtectionAlerts
+from hamgr.store.errors import StoreFull
+from hamgr.store.shared import StoredRecord
+
+WARNING, ALL_CLEAR = "cannot_fail_over", "can_fail_over"
+PODS = {"db-1": "n1"}
+
+
+class Site:
+    """Successive leaders, and their sender."""
+
+    def __init__(self):
+        self.store, self.time, self.is_idle, self.names, self.sent = MemoryStore(), 0, True, ["db"], []
+        self.lead()
+
+    def lead(self):
+        self.alerts = ProtectionAlerts(self, StoredRecord(self.store, self.store, KEY), lambda: self.status, self.now)
+
+    def now(self):
+        return self.time
+
+    def is_selected(self, word):
+        return word == "protection"
+
+    def tell(self, event):
+        self.sent.append(message_of(event))
+
+    def hold(self, code="", seconds=LASTS_S + 2, text="the reason", node=""):
+        """Let every workload have this finding for a while, and return the tasks of the new messages."""
+        names = () if code == "label-lost" else self.names
+        ready = () if code == "workload-not-ready" else tuple(PODS)
+        protected = tuple(WorkloadStatus(name, 1, ready=ready, pods=PODS) for name in names)
+        findings = tuple(Finding(code, text, resource="" if node else name, node=node) for name in self.names if code)
+        self.status, self.sent = StatusDoc("c", protected=protected, findings=findings), []
+        for _ in range(int(seconds)):
+            self.time += 1
+            self.alerts.run_once()
+        return [each.facts["task"] for each in self.sent]
+
+
+@pytest.fixture
+def site():
+    return Site()
+
+
+@pytest.mark.parametrize(
+    ("code", "task"),
+    [("no-second-node", WARNING), ("no-room", WARNING), ("power-fence-unfit", WARNING), ("label-lost", "label_lost")],
+)
+def test_successive_leaders_send_one_warning_and_one_all_clear(site, code, task):
+    for state, expected in (("", []), (code, [task]), (code, []), ("not-checked", []), ("", [ALL_CLEAR]), ("", [])):
+        site.lead()
+        assert site.hold(state) == expected
+
+
+@pytest.mark.parametrize(
+    ("found", "sent"),
+    [
+        ("db cannot fail over: why", "db cannot fail over: why"),
+        ("db cannot fail over or restart, because why", "db cannot fail over: it cannot restart either: why"),
+    ],
+)
+def test_a_message_does_not_repeat_its_summary(site, found, sent):
+    site.hold("no-second-node", text=found)
+    assert site.sent[0].event.text == sent
+
+
+def test_a_brief_obstacle_is_not_sent(site):
+    assert site.hold("single-hamgrd", LASTS_S - 1) + site.hold() == []
+
+
+def test_a_failover_ends_with_an_all_clear_even_from_another_leader(site):
+    assert site.hold("workload-down", 1) == []
+    site.lead()
+    assert site.hold() == [ALL_CLEAR]
+
+
+@pytest.mark.parametrize("code", ["workload-not-ready", "workload-unreachable", "probe-timed-out"])
+def test_the_all_clear_waits_until_the_workload_serves(site, code):
+    assert site.hold(code) + site.hold() == []
+    assert [site.hold(each) for each in ("no-second-node", code, "")] == [[WARNING], [], [ALL_CLEAR]]
+
+
+@pytest.mark.parametrize("code", ["member-gone", "node-silent", "node-offline"])
+def test_the_all_clear_waits_while_the_node_of_the_workloads_pod_may_be_down(site, code):
+    site.hold("no-second-node")
+    assert (site.hold(code, node="n1"), site.hold(code, node="n2")) == ([], [ALL_CLEAR])
+
+
+def test_the_answer_is_not_yes_while_no_pod_serves(site):
+    site.hold("workload-not-ready")
+    assert str(dict(Verdicts(site.status).judge_all())["db"]) == "in progress"
+
+
+def test_only_a_worse_answer_follows_a_warning(site):
+    codes = ("no-room", "no-second-node", "single-hamgrd", "no-room", "no-second-node")
+    assert [len(site.hold(code)) for code in codes] == [1, 1, 0, 0, 0]
+
+
+def test_many_workloads_with_one_cause_share_a_message(site):
+    site.names = [f"db{number:02}" for number in range(100)]
+    assert site.hold("no-second-node") == [WARNING]
+    assert site.sent[0].facts["workloads"].split() == site.names
+    assert site.sent[0].event.text.endswith("cannot fail over: the reason")
+
+
+def test_a_flapping_workload_keeps_its_warning_until_it_is_stable(site):
+    sent = [task for _ in range(20) for code in ("no-room", "") for task in site.hold(code)]
+    assert sent == [WARNING, ALL_CLEAR] * 3 + [WARNING]
+    assert site.hold("", FLAPPING_LASTS_S) == [ALL_CLEAR]
+
+
+def test_a_message_that_was_still_queued_is_repeated_by_the_next_leader(site):
+    site.is_idle = False
+    for code, task in [("no-room", WARNING)] * 2 + [("", ALL_CLEAR)] * 2:
+        site.lead()
+        assert site.hold(code) == [task]
+
+
+def test_a_workload_that_is_no_longer_protected_gets_no_all_clear(site):
+    site.hold("label-lost")
+    site.names = []
+    assert (site.hold(seconds=600) + site.hold(), site.store.values[KEY]) == ([], {})
+
+
+def test_a_store_that_takes_no_writes_does_not_hold_back_the_warning(site, monkeypatch):
+    def refuse(*_arguments, **_options):
+        raise StoreFull("it takes only fences")
+
+    monkeypatch.setattr(site.store, "fenced_txn", refuse)
+    assert site.hold("store-full") == [WARNING]
+
+
+@pytest.mark.parametrize(("others", "ending"), [([], ""), (["shop/deployment/web"], ". Likewise: shop/deployment/web")])
+def test_a_chat_message_names_each_workload_once(site, others, ending):
+    site.names = ["shop/deployment/db", *others]
+    site.hold("no-second-node", text="shop/deployment/db can run on no node but n1")
+    expected = f"WARNING: shop/deployment/db cannot fail over: it can run on no node but n1{ending}\n"
+    assert format_line(site.sent[0]).partition(" UTC ")[2] == expected
