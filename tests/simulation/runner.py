@@ -27,7 +27,7 @@ from simulation.scenario_files import list_simpler
 from simulation.timeline import follow_changes
 
 EXCEPTION = "exception"
-_PACKAGES = ("controller", "fencer", "kube", "doctor", "planner", "protection", "scheduler")
+_PACKAGES = ("leader", "nodes", "fencing", "protect", "resources", "kube", "doctor")
 _CPU_LIMIT_S = 120  # for one schedule, in case a loop never waits
 _SHRINK_SEEDS = 3
 
