@@ -268,14 +268,12 @@ class LeaderSession:
         self._reset_orders: ResetOrders | None = None
         self._session_orders: SessionOrders | None = None
         if settings.reset_connections and kube is not None and deps.cache is not None:
-            abandoned = self._protection.diskless.abandoned if self._protection else []
             self._reset_orders = ResetOrders(
                 kube,
                 deps.cache,
                 settings,
                 self._cluster_name,
                 leader.recorder,
-                abandoned,
                 lambda: find_isolated(leader.cluster_state.records),
                 loop.wake,
                 deps.now,
@@ -289,8 +287,6 @@ class LeaderSession:
                 leader.cluster_state,
                 leader.recorder,
                 deps.catalog,
-                leader.node_monitor.silent_nodes.awaited,
-                abandoned,
                 loop.wake,
                 deps.clock,
                 deps.now,
@@ -497,8 +493,9 @@ class LeaderSession:
         self._background.attachers.note_lost(lost)
         if self._reset_orders is not None and self._session_orders is not None:
             dead = self._leader.node_monitor.list_dead_nodes()
-            self._reset_orders.advance(self._leader.fences.records, dead)
-            self._session_orders.advance(dead)
+            abandoned = self._protection.diskless.abandoned if self._protection else ()
+            self._reset_orders.advance(self._leader.fences.records, dead, abandoned)
+            self._session_orders.advance(dead, self._leader.node_monitor.silent_nodes.awaited, abandoned)
         for chore in self._background.chores:
             while chore.news:
                 self._recorder.emit(*chore.news.popleft(), level="warning")

@@ -64,7 +64,7 @@ class DisklessPods:
         self._looked_at = clock()
         self._chosen: dict[str, Obj] = {}  # the pods that are or were due on a node that is still dead, by UID
         self.stranded: dict[str, tuple[Obj, str]] = {}
-        self.abandoned: list[Obj] = []
+        self.abandoned: tuple[Obj, ...] = ()
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
@@ -124,7 +124,7 @@ class DisklessPods:
             present = self._catalog.cache.get(POD, name_of(pod), namespace_of(pod))
             if present is None or uid_of(present) != uid or is_terminating(present):
                 abandoned.append(pod)
-        self.abandoned[:] = abandoned
+        self.abandoned = tuple(abandoned)
 
     def _choose_due_time(self, node: str) -> float:
         """Every daemon hears the heartbeats, so a new leader finds the same time as the last one."""

@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 import time
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from hamgr.api.resets import (
     CONNECTIONS_RESET,
-    ORDERS,
-    REPORTS,
-    SESSIONS_KEY,
     Order,
-    Report,
     Tally,
     encode,
     read_orders,
-    read_reports,
 )
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.settings import ControllerSettings
@@ -26,7 +20,6 @@ from hamgr.fencing.fencer.records import FenceRecord, Outcome, Phase
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
-    CONFIG_MAP,
     LABEL_READS,
     LABEL_ROLE,
     LABEL_SERVES,
@@ -45,15 +38,13 @@ from hamgr.kube.objects import (
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import addresses_of, deletion_grace_of, has_ended, is_removed_by_force, node_of
 from hamgr.kube.resetters import find_gaps
+from hamgr.protect.upkeep.order_book import BUSY_FOR_S, BUSY_S, IDLE_S, STALE_S, OrderBook, Progress
 from hamgr.threads.chore import Chore
 
 _LASTS_S = 60.0  # clients keep connecting until kube-proxy and their DNS caches have dropped the address
-_BUSY_FOR_S = 20.0
-_AWAIT_S, _BUSY_S, _CALM_S, _IDLE_S = 0.05, 0.5, 2.0, 600.0
-STALE_S = 3.0
-"""An older view of the pods cannot vouch that an address is unused."""
+_AWAIT_S = 0.05
+_CALM_S = 2.0
 _FIRST_EVENT_AFTER_S = 2.0
-_EVENT_EVERY_S = 2.0
 _ROUTING_LABELS = (LABEL_ROLE, LABEL_READS, LABEL_SERVES)  # a fence removes them before it deletes the pod
 
 
@@ -72,7 +63,7 @@ class _Suspect(NamedTuple):
 
 @dataclass(slots=True)
 class _Taken:
-    """ends_with_return: as in `Order`. tallies: by the resetter's node."""
+    """ends_with_return: as in `Order`. told: the tally in the last event."""
 
     pod: Obj
     fence: str
@@ -80,15 +71,14 @@ class _Taken:
     ends_with_return: bool = False
     order: Order | None = None
     is_reused: bool = False
-    tallies: dict[str, Tally] = field(default_factory=dict)
+    progress: Progress = field(default_factory=Progress)
     told: Tally | None = None
-    told_at: float = 0.0
 
 
 class ResetOrders(Chore):
     """`advance` belongs to the control thread. A new leader continues the orders that it finds."""
 
-    pause_s = _BUSY_S
+    pause_s = BUSY_S
 
     def __init__(
         self,
@@ -97,7 +87,6 @@ class ResetOrders(Chore):
         settings: ControllerSettings,
         cluster_name: str,
         recorder: EventRecorder,
-        abandoned: list[Obj],
         list_isolated: Callable[[], Collection[tuple[str, str]]],
         wake: Callable[[], None],
         now: Callable[[], float],
@@ -108,33 +97,25 @@ class ResetOrders(Chore):
         self._cache = cache
         self._settings = settings
         self._cluster_name = cluster_name
-        self._recorder = recorder
-        self._abandoned = abandoned
         self._list_isolated = list_isolated
-        self._wake = wake
         self._now = now
         self._clock = clock
-        self._orders_path = CONFIG_MAP.path(ORDERS, settings.namespace)
-        self._reports_path = CONFIG_MAP.path(REPORTS, settings.namespace)
+        self._book = OrderBook(kube, settings.namespace, recorder, wake, is_for_sessions=False)
         self._suspects: Mapping[str, _Suspect] = {}  # by UID, as the next
         self._taken: dict[str, _Taken] = {}
         self._dead: Collection[str] = ()
-        self._written: set[str] | None = None
-        self._events: deque[tuple[str, dict[str, Any]]] = deque()
 
-    def advance(self, fences: Iterable[FenceRecord], dead: Collection[str] = ()) -> None:
-        """dead: the nodes that are lost and do not answer."""
+    def advance(self, fences: Iterable[FenceRecord], dead: Collection[str], abandoned: Collection[Obj]) -> None:
+        """dead: the nodes that are lost and do not answer. abandoned: the deleted pods without a disk on such nodes."""
         suspects = dict((*self._list_isolated_pods(), *_list_fenced(fences, self._now())))
-        for pod in self._abandoned:
+        for pod in abandoned:
             suspects[uid_of(pod)] = _Suspect(namespace_of(pod), name_of(pod), "", is_abandoned=True)
-        dead = {*dead, *map(node_of, self._abandoned)}
+        dead = {*dead, *map(node_of, abandoned)}
         if (suspects, dead) != (self._suspects, self._dead):
             self._dead = dead
             self._suspects = suspects
             self.wake()
-        while self._events:
-            text, data = self._events.popleft()
-            self._recorder.emit(CONNECTIONS_RESET, text, **data)
+        self._book.emit_events()
 
     def _list_isolated_pods(self) -> Iterator[tuple[str, _Suspect]]:
         """While a guard holds the fence, a set's agent deletes the lost primary itself."""
@@ -144,9 +125,8 @@ class ResetOrders(Chore):
                 yield uid_of(pod), _Suspect(namespace_of(pod), name_of(pod), "")
 
     def run_once(self) -> None:
-        self.pause_s, suspects = _BUSY_S, self._suspects
-        if self._written is None:
-            self._inherit_orders()
+        self.pause_s, suspects = BUSY_S, self._suspects
+        self._book.inherit(self._take_over)
         for uid in suspects.keys() - self._taken.keys():
             if taken := self._find_taken(uid, suspects[uid]):
                 self._taken[uid] = taken
@@ -156,21 +136,19 @@ class ResetOrders(Chore):
         self._write_orders(recent)
         if recent:
             self._read_reports(recent)
-            self.pause_s = _BUSY_S if any(now - each.since < _BUSY_FOR_S for each in recent.values()) else _CALM_S
+            self.pause_s = BUSY_S if any(now - each.since < BUSY_FOR_S for each in recent.values()) else _CALM_S
         elif suspects.keys() - self._taken.keys():
             self.pause_s = _AWAIT_S
         else:
             self._forget_deleted_nodes()
-            self.pause_s = _IDLE_S
+            self.pause_s = IDLE_S
 
-    def _inherit_orders(self) -> None:
+    def _take_over(self, found: Obj) -> None:
         """A pod that was deleted by force has left no other trace that this leader is sure to know."""
-        found = self._kube.get(self._orders_path)
         for uid, order in read_orders(found).items():
             since = self._clock() - max(self._now() - order.taken_at, 0.0)
             if order.node:  # an earlier release wrote too little
                 self._taken[uid] = _Taken(_recall_pod(uid, order), order.fence, since, order.ends_with_return, order)
-        self._written = {key for key in found.get("data") or {} if not key.startswith(SESSIONS_KEY)}
 
     def _find_taken(self, uid: str, suspect: _Suspect) -> _Taken | None:
         """Return the pod once it is gone, unless it has shut down by itself."""
@@ -195,7 +173,7 @@ class ResetOrders(Chore):
     def _write_orders(self, recent: Mapping[str, _Taken]) -> None:
         namespaces = {namespace_of(each.pod) for each in recent.values() if each.order is None}
         services = {name: self._kube.list(SERVICE.collection(name)).items for name in namespaces}
-        orders: dict[str, str | None] = {}
+        orders: dict[str, str] = {}
         for uid, taken in recent.items():
             pod, is_first = taken.pod, taken.order is None
             if taken.order is None:
@@ -206,11 +184,7 @@ class ResetOrders(Chore):
             taken.is_reused |= self._cache.census.is_address_reused(pod, taken.order.ports, is_node_up=is_node_up)
             if not taken.is_reused and self._cache.staleness_s(POD) < STALE_S:
                 orders[uid] = encode(replace(taken.order, checked=repr(self._now()), is_first=is_first))
-        written = self._written or set()
-        if patch := dict.fromkeys(written) | orders:
-            self._written = written | orders.keys()  # a request that fails may still take effect
-            self._kube.patch_merge(self._orders_path, {"data": patch})
-            self._written = set(orders)
+        self._book.write(orders)
 
     def _make_order(self, taken: _Taken, services: Iterable[Obj]) -> Order:
         pod = taken.pod
@@ -226,18 +200,19 @@ class ResetOrders(Chore):
         )
 
     def _read_reports(self, recent: Mapping[str, _Taken]) -> None:
-        reports, now = read_reports(self._kube.get(self._reports_path)), self._clock()
+        reports, now = self._book.read_reports(), self._clock()
         gaps: Mapping[str, str] | None = None
         for uid, taken in recent.items():
-            tally = note_tallies(taken.tallies, reports, uid)
+            tally = taken.progress.collect(reports, uid)
             is_early = tally == Tally() and now - taken.since < _FIRST_EVENT_AFTER_S
             if taken.told and (tally.reset + tally.unanswered <= taken.told.reset + taken.told.unanswered):
                 continue
-            if is_early or (taken.told and now - taken.told_at < _EVENT_EVERY_S) or taken.order is None:
+            if is_early or taken.progress.was_just_told(now) or taken.order is None:
                 continue
             if gaps is None:
                 gaps = find_gaps(self._kube, self._settings.namespace, self._cache.list(NODE), reports)
-            taken.told, taken.told_at = tally, now
+            taken.told = tally
+            taken.progress.told_at = now
             node, pod = node_of(taken.pod), taken.order.pod
             data = {"node": node, "pod": pod, "uid": uid, "fence": taken.fence, **asdict(tally)}
             data |= {"taken_at": taken.order.taken_at, "gaps": sorted(gaps.keys() - {node})[:20]}
@@ -247,22 +222,12 @@ class ResetOrders(Chore):
                 else not taken.ends_with_return or bool(taken.fence)
             )
             data |= {"is_skipped": is_skipped}
-            self._events.append((f"connections to pod {pod} that were reset: {tally.reset}", data))
-            self._wake()
+            self._book.queue_event(CONNECTIONS_RESET, f"connections to pod {pod} that were reset: {tally.reset}", data)
 
     def _forget_deleted_nodes(self) -> None:
-        reported = self._kube.get(self._reports_path).get("data") or {}
-        gone = [node for node in reported if self._cache.get(NODE, node) is None]
+        gone = [node for node in self._book.list_reporting_nodes() if self._cache.get(NODE, node) is None]
         if gone and self._cache.staleness_s(NODE) < STALE_S:
-            self._kube.patch_merge(self._reports_path, {"data": dict.fromkeys(gone)})
-
-
-def note_tallies(known: dict[str, Tally], reports: Mapping[str, Report], key: str) -> Tally:
-    """Update an order's tallies by node, and return their sum. A resetter forgets its own when it restarts."""
-    for node, report in reports.items():
-        if key in report.tallies and report.tallies[key].reset >= known.get(node, Tally()).reset:
-            known[node] = report.tallies[key]
-    return sum(known.values(), Tally())
+            self._book.delete_reports(gone)
 
 
 def _is_on_host_network(pod: Obj) -> bool:

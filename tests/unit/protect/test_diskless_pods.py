@@ -87,7 +87,7 @@ def test_its_pod_is_deleted_by_force_after_ten_seconds_of_silence_and_the_outage
     assert world.deleted == [("shop-1", 0)]
     world.add_pod("shop", 2, "n1", READY)
     world.pass_time(1)
-    assert [pod["metadata"]["name"] for pod in world.parts.abandoned] == ["shop-1"]
+    assert [pod["metadata"]["name"] for pod in world.diskless.abandoned] == ["shop-1"]
     (incident,) = world.list_incidents()
     assert [(each.resource, bool(each.until)) for each in incident.outages] == [(SHOP, True)]
     assert (incident.data_certain, "may have kept running" in incident.data) == (False, True)
@@ -276,11 +276,11 @@ def test_a_pod_that_a_rollout_had_deleted_before_the_crash_is_removed_too(world)
 def test_a_deleted_pod_stays_abandoned_until_its_node_returns(world):
     world.crash("n2")
     world.pass_time(600)
-    assert [pod["metadata"]["name"] for pod in world.parts.abandoned] == ["shop-1"]
+    assert [pod["metadata"]["name"] for pod in world.diskless.abandoned] == ["shop-1"]
     world.silent.clear()
     world.join("n2")
     world.pass_time()
-    assert world.parts.abandoned == []
+    assert world.diskless.abandoned == ()
 
 
 def add_platform_pod(world, deployment, node, **spec):

@@ -28,19 +28,19 @@ def test_a_deleted_pod_without_a_disk_is_ordered_only_while_its_node_stays_dead(
     world = ResetWorld()
     deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
     world.kube.change(POD, "db-1", metadata=deletion)
-    world.parts.abandoned.append(world.kube.find(POD, "db-1"))
+    world.abandoned.append(world.kube.find(POD, "db-1"))
     assert [(each.pod, each.ports) for each in world.list_orders()] == [("default/db-1", (3306,))]
-    world.parts.abandoned.clear()
+    world.abandoned.clear()
     assert world.list_orders() == []
 
 
 def test_the_order_of_a_pod_that_was_deleted_by_force_lasts_a_minute_also_under_a_leader_that_never_saw_it():
     world = ResetWorld()
     world.crash("n2")
-    world.parts.abandoned.append(world.kube.find(POD, "db-1"))
+    world.abandoned.append(world.kube.find(POD, "db-1"))
     world.kube.remove(POD, "db-1")
     (first,) = world.list_orders()
-    world.parts.abandoned.clear()
+    world.abandoned.clear()
     world.start_chore()
     world.chore.run_once()  # before the new leader has judged any node
     (continued,) = world.list_orders(50)
@@ -78,7 +78,7 @@ def test_a_pod_that_a_fence_has_stopped_is_ordered_only_after_the_proof():
     world.kube.change(POD, "db-1", status=ENDED)
     (record,) = world.leader.fences.records
     proofs = (Proof("stopped", "default/db-1", "ended"),)
-    world.chore.advance([replace(record, proofs=proofs, outcome=Outcome.SUCCEEDED, ended_at=world.parts.now())])
+    world.chore.advance([replace(record, proofs=proofs, outcome=Outcome.SUCCEEDED, ended_at=world.parts.now())], (), ())
     world.chore.run_once()
     assert list(world.api.maps[ORDERS]) == [world.uid]
 

@@ -36,7 +36,8 @@ class World(ResetWorld):
         """Return the orders afterwards."""
         for _ in range(2 * seconds):
             self.pass_time(0.5)
-            self.sessions.advance(self.leader.node_monitor.list_dead_nodes() if dead is None else dead)
+            lost = self.leader.node_monitor.list_dead_nodes() if dead is None else dead
+            self.sessions.advance(lost, self.parts.awaited, self.abandoned)
             self.sessions.run_once()
         return list(read_session_orders({"data": self.api.maps[ORDERS]}).values())
 
@@ -105,7 +106,7 @@ def test_a_deleted_pod_is_not_ordered_during_the_wait_or_after_a_shorter_cut():
 
 def test_a_pod_that_hamgr_has_replaced_is_ordered_at_once():
     world = World()
-    world.parts.abandoned.append(world.kube.find(POD, "web"))
+    world.abandoned.append(world.kube.find(POD, "web"))
     world.kube.remove(POD, "web")
     assert world.list_clients(dead={"n3"}) == ["web"]
 
