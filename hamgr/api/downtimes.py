@@ -6,16 +6,14 @@ rewrites little, and whole pages are dropped. With all pages full, they take und
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from hamgr.api.bounds import LAST_TIME, Bounds
 from hamgr.api.data_verdict import DataVerdict
-from hamgr.api.events import WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, seconds, text_of
 from hamgr.api.incident_data import describe_verdict
-from hamgr.api.incidents import incidents
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.wire import from_value
 
@@ -102,19 +100,6 @@ def read_pages(values: Mapping[str, object]) -> list[Page]:
             if key.startswith(DOWNTIMES):
                 pages.append(from_value(Page, values[key], strict=False))
     return pages
-
-
-def list_logged_downtimes(events: Sequence[Event]) -> Iterator[Downtime]:
-    """Yield a line for each finished outage of a protected workload in an event log."""
-    ends = [event for event in events if event.code == WORKLOAD_UP]
-    for incident in incidents(enumerate(events), ()) if ends else ():
-        for outage in incident.outages:
-            own = [up for up in ends if up.resource == outage.resource and up.at >= outage.until]
-            if outage.until and own:
-                bounds = Bounds(seconds(outage.since), outage.since_by, seconds(outage.until), outage.served)
-                verdict = str(DataVerdict.read(own[0]))
-                cause = incident.cause.removeprefix(f"{outage.resource} is down: ")
-                yield Downtime.of(outage.resource, bounds, cause, verdict, is_planned=incident.ordered)
 
 
 def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list[Incident]:

@@ -6,13 +6,14 @@ before that queue is empty: *recorded before acted upon* is what lets the next l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
 from typing import Any, TypeGuard
 
 import structlog
 
+from hamgr.api.events import Event
 from hamgr.api.published import DOWNTIMES
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
@@ -31,6 +32,7 @@ from hamgr.cluster.stored_map import StoredMap
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER
+from hamgr.store.upgrade import list_state_changes
 from hamgr.store.values import Json, Snapshot, encode
 
 STATE = "state/"
@@ -41,7 +43,6 @@ OVERRIDES = "state/overrides"
 NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 OUTAGES = "state/outages/"
-SERVERS = "state/servers/"  # only of version 0.6
 LEDGERS = "state/ledgers/"
 UNCONFIRMED = "state/unconfirmed/"
 SETS = "state/sets/"
@@ -138,7 +139,6 @@ class ClusterState:
         self.cleaned_at = 0  # milliseconds since the epoch: when an operator has last cleaned up everything
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
         self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
-        self.servers = StoredMap(SERVERS, journal.put, journal.delete)
         self.ledgers = StoredMap(LEDGERS, journal.put, journal.delete)
         self.downtimes = StoredMap(DOWNTIMES, journal.put, journal.delete)
         self.unconfirmed = StoredMap(UNCONFIRMED, journal.put, journal.delete)
@@ -147,11 +147,7 @@ class ClusterState:
         """Take over what earlier leaders wrote; unreadable entries are named in the log and count as absent."""
         self._states, self._standing, self._settled_fence, self._configured = {}, {}, {}, {}
         self.unusable, self._rules = {}, ()
-        self.outages.load(snapshot)
-        self.servers.load(snapshot)
-        self.ledgers.load(snapshot)
-        self.downtimes.load(snapshot)
-        self.unconfirmed.load(snapshot)
+        self._load_maps(snapshot.values)
         for key, value in sorted(snapshot.values.items()):
             try:
                 if key == META:
@@ -175,6 +171,23 @@ class ClusterState:
             except (ValueError, TypeError, KeyError, AttributeError) as error:
                 log.error("recorded_state_unreadable", key=key, error=str(error))
                 self.unusable[key] = str(error)
+
+    def upgrade(self, snapshot: Snapshot, events: Sequence[Event], now: float) -> None:
+        """After `load`, convert the records of earlier releases, and queue the converted ones for the store."""
+        changes = list_state_changes(snapshot.values, events, now)
+        values = dict(snapshot.values)
+        for key, value in changes.items():
+            if value is None:
+                del values[key]
+                self._journal.delete(key)
+            else:
+                values[key] = value
+                self._journal.put(key, value)
+        self._load_maps(values)
+
+    def _load_maps(self, values: Mapping[str, Json]) -> None:
+        for stored in (self.outages, self.ledgers, self.downtimes, self.unconfirmed):
+            stored.load(values)
 
     def _load_meta(self, call_id: object, transition: object, cleaned_at: object) -> None:
         if not (_is_counter(call_id) and _is_counter(transition) and _is_counter(cleaned_at)):

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, KeysView
+from collections.abc import Callable, KeysView, Mapping
 from dataclasses import asdict
 from typing import Any, TypeVar
 
 import structlog
 
 from hamgr.cib.typed import parse_value
-from hamgr.store.values import Json, Snapshot, decode, encode
+from hamgr.store.values import Json, decode, encode
 
 T = TypeVar("T")
 
@@ -23,8 +23,8 @@ class StoredMap:
         self._prefix, self._put, self._delete = prefix, put, delete
         self._values: dict[str, Json] = {}
 
-    def load(self, snapshot: Snapshot) -> None:
-        own = ((key, value) for key, value in snapshot.values.items() if key.startswith(self._prefix))
+    def load(self, values: Mapping[str, Json]) -> None:
+        own = ((key, value) for key, value in values.items() if key.startswith(self._prefix))
         self._values = {key.removeprefix(self._prefix): value for key, value in own}
 
     @property

@@ -94,6 +94,7 @@ def assemble_leader(
     recorder = EventRecorder(writes, EventLog(deps.store, leadership, deps.store.limits.events), deps.now)
     cluster_state = ClusterState(writes)
     cluster_state.load(past.snapshots[STATE])
+    cluster_state.upgrade(past.snapshots[STATE], recorder.inherited, now())
     cluster = Cluster(cluster_state, settings.node, now, Assembler(settings.node).assemble)
     observations = NodeObservations(
         past.snapshots[MEMBERS],

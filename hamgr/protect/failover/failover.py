@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 from math import inf
-from typing import Any
 
 from hamgr.fencing.fencer.reasons import drop_numbers
 from hamgr.fencing.fencer.records import FenceRecord, Protected
 from hamgr.protect.failover.steps import Owner, Phase, Step
-from hamgr.protect.reports.account import Account, ReleasedFields
+from hamgr.protect.reports.account import Account
 
 NO_CLAIM = ""  # stands for the claim of a workload without a disk, and any of its pods can serve it
 _NOT_JUDGED = (-inf, "", "")
 
 
-class Failover(ReleasedFields):
+class Failover:
     """What hamgr needs to choose its steps. What only the reports need is in `account`, and in the claims' ledgers.
 
     Times are seconds since the epoch.
@@ -28,8 +27,6 @@ class Failover(ReleasedFields):
         began: float,
         fenced_at: float | None = None,
         is_down: bool = False,
-        *released: Any,
-        **released_by_name: Any,
     ) -> None:
         self.workload = workload
         self.source = source  # the node that it has lost first
@@ -55,7 +52,6 @@ class Failover(ReleasedFields):
         self.served: tuple[float, int] | None = None  # that pod's longest run, and its restarts before that
         self.stage: object = ()  # of `Symptoms.unchanged_s`
         self.stage_since = 0.0  # monotonic
-        self.take_released_arguments(released, released_by_name)
 
     def list_ledgers(self) -> list[str]:
         """Return the claims under which its outage is entered."""

@@ -3,22 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import replace
 
-from hamgr.api.downtimes import KEPT_S, MOST_PAGES, PAGE_LINES, Downtime, Page, list_logged_downtimes, name_page
-from hamgr.cluster.event_recorder import EventRecorder
+from hamgr.api.downtimes import KEPT_S, MOST_PAGES, PAGE_LINES, Downtime, Page, name_page
 from hamgr.cluster.state import ClusterState
 from hamgr.masking import READ
-
-_SHORTEST_FULL_LOG = 200  # events; that of the light profile
 
 
 class Downtimes:
     """Used by the control thread alone. last: each workload's latest outage."""
 
-    def __init__(self, cluster_state: ClusterState, recorder: EventRecorder, now: Callable[[], float]) -> None:
-        self._recorder = recorder
+    def __init__(self, cluster_state: ClusterState, now: Callable[[], float]) -> None:
         self._now = now
         self._stored = cluster_state.downtimes
         self._pages: dict[int, Page] = {}
@@ -26,17 +21,6 @@ class Downtimes:
             if name.isdecimal() and (page := self._stored.read(name, Page)):
                 self._pages[int(name)] = page
         self.last = {line.workload: line for page in self._pages.values() for line in page.lines}
-        if not self._pages:  # an earlier version has kept its outages only in the event log
-            with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
-                self._take_over_log()
-
-    def _take_over_log(self) -> None:
-        events = self._recorder.inherited
-        lines = list(list_logged_downtimes(events))
-        if lines and len(events) >= _SHORTEST_FULL_LOG:
-            self._pages[1] = Page([], partial_until=round(self._now(), 3))
-        for line in lines:
-            self.add(line)
 
     def add(self, line: Downtime) -> None:
         last = self.last.get(line.workload)

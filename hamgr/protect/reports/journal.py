@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
-from math import inf
 from typing import Any
 
 from hamgr.api.bounds import Bounds
@@ -21,10 +20,9 @@ from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
 from hamgr.protect.failover.failover import Failover
-from hamgr.protect.failover.steps import Fence, Owner, Phase, Step
+from hamgr.protect.failover.steps import Fence
 from hamgr.protect.reports.downtimes import Downtimes
 from hamgr.protect.reports.outage_record import OutageRecord
-from hamgr.protect.reports.outage_start import OutageStart
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 
@@ -51,39 +49,27 @@ class Journal:
         self._catalog = catalog
         self._tell = tell
         self.last: dict[str, FailoverStatus] = {}
-        self.downtimes = Downtimes(cluster_state, recorder, now)
+        self.downtimes = Downtimes(cluster_state, now)
         self._stored = cluster_state.outages
         self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
 
     def restore(self, events: Iterable[Event]) -> list[Failover]:
-        """Return the open outages. Leaders up to version 0.5 began and ended them only in the event log."""
-        found: dict[tuple[str, str], Failover] = {}  # by workload and source
-        ended_at: dict[tuple[str, str], float] = {}
+        """Return the open outages, oldest first, and remember each workload's last failover."""
+        begun: dict[str, None] = {}  # the names of the records, in the order of the log
         for event in events:
             source = str(event.data.get("source", event.node))
-            key = event.resource, source
-            with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
-                if event.code != WORKLOAD_UP:
-                    found[key] = _read(event, source, found.get(key))
-                    continue
-                found.pop(key, None)
-                ended_at[key] = seconds(event.at)
+            name = f"{event.resource}@{source}"
+            if event.code != WORKLOAD_UP:
+                begun[name] = None
+                continue
+            begun.pop(name, None)
+            with suppress(ValueError):  # somebody has edited the log
                 if not event.data.get("observed"):
                     self._remember(event.resource, seconds(event.at), source, event.node)
 
-        for name in sorted(self._stored.names):
-            record = self._stored.read(name, OutageRecord)
-            # A leader of version 0.5 ends an outage without deleting its record.
-            if record is None or record.charged_until < ended_at.get((record.workload, record.source), -inf):
-                self._stored.delete(name)
-                continue
-            failover = record.resume()
-            if logged := found.get((record.workload, record.source)):
-                failover.account.old_start = logged.account.old_start
-            found[record.workload, record.source] = failover
-        for failover in found.values():
-            failover.account.watched_until = failover.account.charged_until
-        return list(found.values())
+        names = [*begun, *sorted(self._stored.names - begun.keys())]
+        records = [self._stored.read(name, OutageRecord) for name in names]
+        return [record.resume() for record in records if record is not None]
 
     def save(self, failover: Failover) -> None:
         """Store an open outage, unless only time has passed."""
@@ -222,28 +208,3 @@ def _describe_step(failover: Failover, bounds: Bounds | None) -> dict[str, Any]:
 
 def _name_record(failover: Failover) -> str:
     return f"{failover.workload}@{failover.source}"
-
-
-def _read(event: Event, source: str, known: Failover | None) -> Failover:
-    """Return the failover as of this event. known: as of its earlier events."""
-    at = seconds(event.at)
-    data = event.data
-    failover = known or Failover(event.resource, source, set(), at, is_down=True)
-    failover.is_inherited = True
-    failover.claims = set(map(str, data["claims"]))
-    failover.is_observed = bool(data.get("observed"))
-    was_planned = known is None or known.is_planned
-    failover.is_planned = failover.is_observed and was_planned and not data.get("unasked")
-    if failover.is_observed and known is None:
-        failover.step = replace(failover.step, owner=Owner.APPLICATION)
-    if data.get("since"):
-        failover.account.old_start = OutageStart(float(data["since"]), str(data["since_by"]), bool(data["bound"]))
-    if "pod" in data:
-        failover.old_pod = str(data["pod"]), str(data["pod_uid"])
-    if "served_s" in data:
-        failover.served = float(data["served_s"]), int(data["restarts"])
-    if event.code == WORKLOAD_STEP:
-        failover.enter(Step(Phase(data["phase"]), Owner(data["owner"]), event.reason), at)
-        failover.account.spent = {str(owner): float(took_s) for owner, took_s in data["spent"].items()}
-        failover.account.told |= {str(failover.step.phase), f"{failover.step.phase}: {drop_numbers(event.reason)}"}
-    return failover

@@ -38,13 +38,6 @@ class _Record:
 
 
 @dataclass(frozen=True, slots=True)
-class _OldRecord:
-    """Version 0.6 stored only the last runs."""
-
-    claims: dict[str, Run]
-
-
-@dataclass(frozen=True, slots=True)
 class _Watched:
     until: float
 
@@ -61,7 +54,6 @@ class Ledgers:
         now: Callable[[], float],
         catalog: Catalog,
     ) -> None:
-        self._cluster_state = cluster_state
         self._observations = observations
         self._recorder = recorder
         self._clock = clock
@@ -85,12 +77,7 @@ class Ledgers:
         self._touched.add(workload)
         if workload not in self._loaded:
             record = self._stored.read(workload, _Record)
-            self._loaded[workload] = ledgers = record.claims if record else {}
-            # A leader of version 0.6 has led since, if it has left a record.
-            old_records = self._cluster_state.servers
-            for claim, run in (old_records.read(workload, _OldRecord) or _OldRecord({})).claims.items():
-                ledgers[claim] = Ledger(run, overlapped_at=ledgers.get(claim, Ledger()).overlapped_at)
-            old_records.delete(workload)
+            self._loaded[workload] = record.claims if record else {}
         return self._loaded[workload]
 
     def note_watching(self) -> None:
@@ -153,8 +140,6 @@ class Ledgers:
         self._update_writers(workload.namespace, ledger)
 
     def _note_users(self, workload: Workload, ledger: Ledger, pods: list[Obj]) -> None:
-        names = {uid_of(pod): name_of(pod) for pod in pods}  # version 0.6 stored its writers without them
-        ledger.writers = [each if each.name else replace(each, name=names.get(each.uid, "")) for each in ledger.writers]
         for pod in sorted(pods, key=read_creation):
             uid = uid_of(pod)
             is_settled = ledger.has_settled(uid) and not self._is_staying(workload.namespace, name_of(pod), uid)
@@ -222,7 +207,7 @@ class Ledgers:
         if protected is self._workloads:
             return
         self._workloads = protected
-        stored = {*self._stored.names, *self._cluster_state.servers.names, *self._loaded} - {_WATCHED}
+        stored = {*self._stored.names, *self._loaded} - {_WATCHED}
         for name in sorted(stored - {each.id for each in protected}):
             self.note_runs(name, {})
 

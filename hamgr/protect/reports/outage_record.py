@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from hamgr.api.bounds import LAST_TIME
 from hamgr.masking import READ
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.steps import Owner, Phase, Step
-from hamgr.protect.reports.writers import Writer
 
 _MOST_TOLD = 25
 
 
 @dataclass(frozen=True, slots=True)
 class OutageRecord:
-    """The fields are those of `Failover` and its `Account`.
-
-    writers, servers: what version 0.6 stored instead of a ledger. Its leaders need them, even if empty.
-    """
+    """The fields are those of `Failover` and its `Account`."""
 
     workload: str
     source: str
@@ -34,8 +30,6 @@ class OutageRecord:
     charged_until: float
     spent: list[tuple[str, float]]
     cause: str = ""
-    writers: list[tuple[str, Writer]] = field(default_factory=list)
-    servers: dict[str, str] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         if not all(0 <= at < LAST_TIME for at in (self.began, self.phase_since, self.charged_until)):
@@ -75,6 +69,5 @@ class OutageRecord:
         account.spent = dict(self.spent)
         account.phase_since = self.phase_since
         account.charged_until = self.charged_until
-        account.old_writers = self.writers
-        account.old_servers = self.servers
+        account.watched_until = self.charged_until
         return failover

@@ -235,11 +235,7 @@ class Outages:
 
     def _inherit(self, failover: Failover, workload: Workload | None) -> None:
         account = failover.account
-        self._open_ledgers(failover, None, account.old_start)
-        for claim in failover.claims if account.old_writers else ():
-            ledger = self._ledgers.get(failover.workload, claim)
-            ledger.writers = [replace(writer, uid=uid) for uid, writer in account.old_writers]
-            ledger.interrupted = account.old_servers.get(claim, "")
+        self._open_ledgers(failover, None, None)
         failover.is_inherited = False
         if workload is None:
             return

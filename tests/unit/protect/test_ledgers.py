@@ -6,7 +6,6 @@ from fixtures.sick_world import DB, SickWorld
 from hamgr.api.bounds import Bounds
 from hamgr.api.incident import text_of
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD
-from hamgr.protect.failover.failover import Failover
 from hamgr.protect.reports import spans as _spans
 from hamgr.protect.reports.spans import Seen, Span
 from hamgr.protect.reports.writers import Writer, judge_data
@@ -196,11 +195,6 @@ def test_an_outage_that_version_0_6_has_begun_keeps_its_beginning_and_its_doubt(
     ((outage,),) = (each.outages for each in world.list_incidents())
     assert (list_verdicts(world), outage.took_s) == (["unproved"], pytest.approx(world.time - began, abs=1.1))
     assert f"state/servers/{DB}" not in world.etcd.values
-
-
-def test_a_failover_takes_the_arguments_of_version_0_6():
-    failover = Failover(DB, "n1", {"data"}, 5.0, 4.0, True, spent={"disk": 1.0}, is_observed=True)
-    assert (failover.fenced_at, failover.spent, failover.is_observed, failover.phase_since) == (4, {"disk": 1}, True, 5)
 
 
 def make_outage(*later):
