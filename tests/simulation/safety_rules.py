@@ -107,17 +107,17 @@ _BEGINNINGS = {
     ),
     "report-only": _rule(
         "A workload that is only to be reported does not leave a live node.",
-        ("protect/sick/moves", "explain_report_only(each, options)", "''"),
+        ("protect/failover/moves", "explain_report_only(each, options)", "''"),
         test=f"{_SICK_TESTS}::test_a_server_that_hamgr_has_never_reached_is_not_called_down_while_its_move_is_held",
     ),
     "wide-fault": _rule(
         "A workload does not leave a live node for a fault that most nodes have.",
-        ("protect/sick/moves", "2 * len(struck) > len(nodes)", "False"),
+        ("protect/failover/moves", "2 * len(struck) > len(nodes)", "False"),
         test=f"{_SICK_TESTS}::test_a_fault_that_no_move_would_cure_is_only_reported",
     ),
     "move-limit": _rule(
         "A workload leaves live nodes at most three times an hour.",
-        ("protect/sick/moves", "if len(times) >= MOST_MOVES:", "if False:"),
+        ("protect/failover/moves", "if len(times) >= MOST_MOVES:", "if False:"),
         test=f"{_SICK_TESTS}::test_moves_back_off_and_end_at_their_limit_whoever_leads",
     ),
 }
@@ -201,7 +201,7 @@ _DELETIONS = {
     ),
     "force-after-grace": _rule(
         "On a live node, force comes only after the grace period.",
-        ("protect/sick/moves", "max(map(grace_of, running)) + KILL_MARGIN_S", "1"),
+        ("protect/failover/moves", "max(map(grace_of, running)) + KILL_MARGIN_S", "1"),
         ("fencing/fencer/grace", "if pods.is_in_grace(pod, now):", "if False:"),
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="unclean-stop",
@@ -351,7 +351,7 @@ _PROMISES = {
     ),
     "overlap-recorded": _rule(
         "Two servers on one disk are recorded, also without an outage.",
-        ("protect/watch/overlaps", "if len(workload.pods) < 2 or", "if True or"),
+        ("protect/reports/overlaps", "if len(workload.pods) < 2 or", "if True or"),
         ("protect/reports/ledgers", "self._record_past_overlap(workload, claim, ledger, writer)", "pass"),
         scenario="guards/two-servers-without-an-outage",
         audit="overlap-unreported",

@@ -26,12 +26,12 @@ from hamgr.protect.failover.diskless import DisklessPods
 from hamgr.protect.failover.facts import gather_facts
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.holders import FenceLiveNode, Holders
+from hamgr.protect.failover.moves import Moves
 from hamgr.protect.failover.permission import Permission
 from hamgr.protect.failover.steps import Facts, Fence, Phase, Step, choose_step
 from hamgr.protect.reports.journal import Journal
 from hamgr.protect.reports.outages import Outages
 from hamgr.protect.reports.view import FailoverView, ObservedOutage
-from hamgr.protect.sick.moves import Moves
 from hamgr.protect.sick.symptoms import Cause
 from hamgr.protect.watch.kube_reports import KubeReports
 from hamgr.protect.watch.service_watch import FIRST_START_S, ServiceWatch

@@ -16,7 +16,7 @@ from hamgr.kube.volumes import claims_of
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.holders import Holders, Loss
 from hamgr.protect.reports import spans as _spans
-from hamgr.protect.reports.outage_start import OutageStart, find_outage_start
+from hamgr.protect.watch.outage_start import OutageStart, find_outage_start
 from hamgr.protect.watch.service_watch import ServiceWatch
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload

@@ -20,9 +20,9 @@ from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
 from hamgr.protect.failover.failover import Failover
+from hamgr.protect.failover.outage_record import OutageRecord
 from hamgr.protect.failover.steps import Fence
 from hamgr.protect.reports.downtimes import Downtimes
-from hamgr.protect.reports.outage_record import OutageRecord
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 

@@ -26,11 +26,11 @@ from hamgr.protect.reports import spans as _spans
 from hamgr.protect.reports.beginnings import Beginnings
 from hamgr.protect.reports.journal import Journal
 from hamgr.protect.reports.ledger import Ledger, Run
-from hamgr.protect.reports.outage_start import OutageStart
 from hamgr.protect.reports.spans import Seen
 from hamgr.protect.reports.writers import is_ended_by, judge_data
+from hamgr.protect.sightings import name_server
+from hamgr.protect.watch.outage_start import OutageStart
 from hamgr.protect.watch.service_watch import Interruption, ServiceWatch
-from hamgr.protect.watch.sightings import name_server
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import is_probed
 from hamgr.protect.workloads.serving import is_serving

@@ -21,7 +21,7 @@ from hamgr.kube.objects import NODE, Obj, name_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness, find_sick_taint, set_sick_taint
 from hamgr.protect.sick.symptoms import Cause
-from hamgr.protect.watch.sightings import Sightings
+from hamgr.protect.sightings import Sightings
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.recovery_setting import explain_report_only
 from hamgr.threads.chore import Chore

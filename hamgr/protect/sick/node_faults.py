@@ -8,7 +8,7 @@ from hamgr.kube.pods import node_of
 from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.sick.symptoms import SETTLE_S, Cause, Fault
-from hamgr.protect.watch.sightings import Sightings, name_server
+from hamgr.protect.sightings import Sightings, name_server
 
 
 def find_node_fault(observations: NodeObservations, sightings: Sightings, name: str, down_since: float) -> Fault | None:

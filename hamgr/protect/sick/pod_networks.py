@@ -17,7 +17,7 @@ from hamgr.kube.pods import address_of, on_node
 from hamgr.kube.sick_taint import POD_NETWORK, find_sick_taint
 from hamgr.nodes.node_life import NodeLife, read_node_life
 from hamgr.nodes.observations import NodeObservations
-from hamgr.protect.watch.sightings import Sightings
+from hamgr.protect.sightings import Sightings
 from hamgr.threads.chore import Chore
 
 Dial = Callable[[str, int], Heard | None]

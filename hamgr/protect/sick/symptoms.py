@@ -18,7 +18,7 @@ from hamgr.kube.objects import Obj, is_terminating, name_of
 from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import PodState, has_run, is_ready, judge_pod
 from hamgr.kube.volumes import Attachment
-from hamgr.protect.watch.sightings import Unanswered
+from hamgr.protect.sightings import Unanswered
 from hamgr.protect.workloads.servers import Server, find_running_disk_user, find_runtime_error, list_servers
 
 SETTLE_S = 10.0  # by which two signs of one fault may lie apart

@@ -11,8 +11,8 @@ from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import node_of
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.sick.node_faults import may_be_cut_off
+from hamgr.protect.sightings import Sightings, Unanswered
 from hamgr.protect.watch.probe_watch import is_about_ready_run
-from hamgr.protect.watch.sightings import Sightings, Unanswered
 from hamgr.protect.watch.starts import has_served
 from hamgr.protect.workloads.workload import Workload
 

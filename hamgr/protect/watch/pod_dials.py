@@ -39,7 +39,7 @@ from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.kube.volumes import claims_of
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.sick.pod_networks import Dial, is_lost
-from hamgr.protect.watch.sightings import Reached, Sightings, Unanswered, name_run, name_server
+from hamgr.protect.sightings import Reached, Sightings, Unanswered, name_run, name_server
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import find_port, is_probed, is_probed_over_network
 from hamgr.protect.workloads.workload import Workload

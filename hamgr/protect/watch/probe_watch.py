@@ -15,7 +15,7 @@ from hamgr.kube.objects import EVENT, POD, Obj, listed_in, uid_of
 from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import is_ready
 from hamgr.kube.volumes import claims_of
-from hamgr.protect.watch.sightings import Sightings
+from hamgr.protect.sightings import Sightings
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import list_servers
 from hamgr.threads.chore import Chore

@@ -21,12 +21,12 @@ from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.failover.failover import NO_CLAIM
 from hamgr.protect.reports.ledger import Run
 from hamgr.protect.reports.ledgers import Ledgers
-from hamgr.protect.reports.outage_start import OutageStart, find_service_end
 from hamgr.protect.reports.writers import read_creation
 from hamgr.protect.sick.node_faults import find_node_fault, may_be_cut_off
 from hamgr.protect.sick.symptoms import KILL_MARGIN_S
+from hamgr.protect.sightings import Sightings, name_run, name_server
 from hamgr.protect.watch.doubts import DOUBT_S, list_probe_events, report_doubts
-from hamgr.protect.watch.sightings import Sightings, name_run, name_server
+from hamgr.protect.watch.outage_start import OutageStart, find_service_end
 from hamgr.protect.watch.starts import Start, find_start
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import count_restarts, is_probed, list_servers

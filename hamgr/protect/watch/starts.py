@@ -8,7 +8,7 @@ from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import PodState, is_ready, judge_pod
-from hamgr.protect.watch.sightings import Sightings, name_run
+from hamgr.protect.sightings import Sightings, name_run
 from hamgr.protect.watch.unready_dials import name_blocking_probe
 from hamgr.protect.workloads.servers import is_probed, list_servers
 

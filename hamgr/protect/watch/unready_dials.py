@@ -17,7 +17,7 @@ from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.sick.pod_networks import Dial, is_lost
-from hamgr.protect.watch.sightings import Sightings, UnreadyAnswers, name_run
+from hamgr.protect.sightings import Sightings, UnreadyAnswers, name_run
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import find_port, list_servers
 from hamgr.threads.chore import Chore

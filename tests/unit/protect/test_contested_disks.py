@@ -14,7 +14,7 @@ from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import ANNOTATION_SHARED
 from hamgr.leader.requests.refusal import Refusal
 from hamgr.protect.reports.journal import Journal
-from hamgr.protect.watch.overlaps import Overlaps
+from hamgr.protect.reports.overlaps import Overlaps
 
 DB = "default/deployment/db"
 RUNNING, PENDING = READY | {"phase": "Running"}, {"phase": "Pending"}

@@ -9,7 +9,7 @@ from hamgr.kube.objects import DEPLOYMENT, NODE, POD
 from hamgr.protect.reports import spans as _spans
 from hamgr.protect.reports.spans import Seen, Span
 from hamgr.protect.reports.writers import Writer, judge_data
-from hamgr.protect.watch.sightings import Unanswered
+from hamgr.protect.sightings import Unanswered
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.nodes import CSI_NODE_IDS, SICK
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD
 from hamgr.leader.requests.protected import sample_readiness
-from hamgr.protect.watch.sightings import Reached, Unanswered, name_run
+from hamgr.protect.sightings import Reached, Unanswered, name_run
 
 STOP_FIRST, DETACH = ["stop", "volume"], ["volume"]
 KILLING = "Container main failed liveness probe, will be restarted"

@@ -10,7 +10,7 @@ from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of
 from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import is_ready
-from hamgr.protect.watch.sightings import Unanswered
+from hamgr.protect.sightings import Unanswered
 from hamgr.protect.workloads.servers import list_main_containers
 
 

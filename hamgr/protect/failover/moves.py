@@ -30,9 +30,9 @@ from hamgr.protect.failover.holders import Holders
 from hamgr.protect.failover.permission import Permission
 from hamgr.protect.sick.node_faults import find_node_fault
 from hamgr.protect.sick.symptoms import KILL_MARGIN_S, Cause, Fault, Symptoms, diagnose
+from hamgr.protect.sightings import name_server
 from hamgr.protect.watch.kube_reports import KubeReports
 from hamgr.protect.watch.service_watch import ServiceWatch
-from hamgr.protect.watch.sightings import name_server
 from hamgr.protect.workloads.recovery_setting import explain_report_only
 from hamgr.protect.workloads.servers import count_restarts, list_servers
 from hamgr.protect.workloads.workload import Placement, Workload
