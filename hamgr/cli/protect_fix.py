@@ -51,7 +51,6 @@ WRITE_PROBE_PRICE = (
 )
 _CHANGES = {
     "ignores-sigterm": "adds a preStop hook that stops the server cleanly",
-    "readiness-delay": "makes the readiness probe notice a start sooner",
     PROBE_ENDS_START: "gives the server an hour to start before a probe may kill it",
     OLD_WRITE_PROBE: "removes the write probe of an earlier hamgr",
     WRITE_PROBE: "adds a liveness probe that writes to the disk",

@@ -45,10 +45,11 @@ def test_all_patches_cost_one_restart(tmp_path):
             finally:
                 done.set()
                 watcher.join()
-        assert "Corrected: rolling-update, ignores-sigterm, readiness-delay, probe-ends-start." in report
+        assert "Corrected: rolling-update, ignores-sigterm, probe-ends-start." in report
         assert "Can fail over: yes" in report
         new = cluster.find_user(claim)
         assert (set().union(*seen), max(map(len, seen))) == ({old, uid_of(new)}, 1)
+        assert new["spec"]["containers"][0]["readinessProbe"]["periodSeconds"] == 11
         assert [each["restartCount"] for each in new["status"]["containerStatuses"]] == [0]
         assert len(json.loads(cluster.kubectl("get", "replicasets", "--output=json"))["items"]) == 2
         assert "patch deployment" not in cluster.run_plugin("doctor", check=False)

@@ -34,7 +34,6 @@ _HEADLINES = {
     "ignores-sigterm": "every stop waits out the grace period and ends in a crash (mysqld_safe ignores SIGTERM)",
     OLD_WRITE_PROBE: "the write probe of an earlier hamgr kills the server after a short stall of its disk",
     PROBE_ENDS_START: "a probe can kill the server during a long crash recovery",
-    "readiness-delay": "its readiness probe keeps clients waiting after each start",
     ROLLING_UPDATE: "with the strategy RollingUpdate, an upgrade can run two servers on the disk, or block failovers",
 }
 _RECLAIM = "deleting a database's claim also deletes its disk (reclaim policy Delete); see `hamgr doctor --full`"

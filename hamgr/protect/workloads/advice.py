@@ -1,4 +1,4 @@
-"""Settings of a protected workload that are slow or unsafe, each with the patch that corrects it.
+"""Settings of a protected workload that are slow or unsafe, each with its correction.
 
 No patch may stop a server that would otherwise keep working, or take time away from a start.
 """
@@ -31,7 +31,7 @@ from hamgr.protect.workloads.write_probe import list_old_files, remove_write_ste
 
 OLD_WRITE_PROBE, PROBE_ENDS_START, WRITE_PROBE = "old-write-probe", "probe-ends-start", "no-write-probe"
 ROLLING_UPDATE = "rolling-update"
-TEMPLATE_CODES = ("ignores-sigterm", "readiness-delay", PROBE_ENDS_START, OLD_WRITE_PROBE)
+TEMPLATE_CODES = ("ignores-sigterm", PROBE_ENDS_START, OLD_WRITE_PROBE)
 """The problems in a pod template that `protect --fix` corrects."""
 _LONG_DELAY_S = 10
 _APPLY = ". Apply this patch"
@@ -39,6 +39,8 @@ _THROUGH_TOOL = f"{_APPLY} through "
 _THROUGH_OPERATOR = ". Have its operator make this change"
 _RECREATE_FIRST = ". Run `hamgr protect "
 _PIN = ". Pin the version that runs now, with its full tag or its digest"
+_UNWRAP = ". In the manifest of its pod, delete the first four items of the liveness probe's command"
+_SHORTEN = ". In your manifest, set its initialDelaySeconds to 0 and its periodSeconds to 2"
 _SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe")
 # mysqld_safe ignores SIGTERM. This needs no password, and no program that an image could lack.
 _STOP_SERVER = (
@@ -52,11 +54,14 @@ def advise(workload: Workload, manager: str = "") -> Iterator[Finding]:
     for code, problem, spec in _find_problems(workload):
         if manager and workload.template:
             remedy = _advise_manifest(workload, manager, spec)
+        elif _has_probe_command(spec):
+            remedy = _advise_unquoted(workload)
         else:
             remedy = _advise_patch(workload, spec)
         if has_delay_price(spec):
             remedy += f". {DELAY_PRICE}"
         yield Finding(code, f"{workload.id} {problem}{remedy}", resource=workload.id)
+    yield from _check_readiness(workload)
     yield from _check_versions(workload)
 
 
@@ -64,6 +69,18 @@ def has_delay_price(spec: Obj) -> bool:
     """Return whether a patch of a workload's spec delays a liveness probe."""
     pod_spec = (spec.get("template") or {}).get("spec") or {}
     return any(map(delays_liveness, listed_in(pod_spec, "containers")))
+
+
+def _has_probe_command(spec: Obj) -> bool:
+    containers = listed_in((spec.get("template") or {}).get("spec") or {}, "containers")
+    return any("exec" in (each.get("livenessProbe") or {}) for each in containers)
+
+
+def _advise_unquoted(workload: Workload) -> str:
+    """The patch that unwraps the owner's liveness command holds that command, and so perhaps a password."""
+    if workload.template:
+        return f"{_APPLY} with `hamgr protect {workload.id} --fix`, which restarts the pod"
+    return f"{_UNWRAP}, which leaves your own command. That change restarts the pod"
 
 
 def _advise_patch(workload: Workload, spec: Obj) -> str:
@@ -131,7 +148,7 @@ def merge_changes(container: Obj, change: Obj) -> Obj:
 def drop_patch(finding: Finding) -> Finding:
     """Return a finding of `advise` without its remedy."""
     problem = finding.text
-    for remedy in (_APPLY, _THROUGH_OPERATOR, _RECREATE_FIRST, _PIN):
+    for remedy in (_APPLY, _THROUGH_OPERATOR, _RECREATE_FIRST, _UNWRAP, _SHORTEN, _PIN):
         problem = problem.partition(remedy)[0]
     return replace(finding, text=problem)
 
@@ -147,7 +164,7 @@ def needs_manifest_change(finding: Finding) -> bool:
 
 def withhold_restart(finding: Finding) -> Finding:
     """For a workload whose data may not be on a claim: replace a remedy that would restart it."""
-    if finding.code not in (*TEMPLATE_CODES, "image-unpinned"):
+    if finding.code not in (*TEMPLATE_CODES, "readiness-delay", "image-unpinned"):
         return finding
     advice = "Do not correct that before the data is known to be on a claim: the restart could erase it"
     return replace(finding, text=f"{drop_patch(finding).text}. {advice}")
@@ -171,7 +188,7 @@ def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     # Once the kubelet has restarted a server, more than ten minutes may be what it needs.
     least_start_s = LONG_START_S if any(map(count_restarts, workload.pods)) else SHORT_START_S
     for container in listed_in(spec, "containers"):
-        problems = [*_check_old_probe(container), *_check_readiness(container)]
+        problems = list(_check_old_probe(container))
         if not spec.get("hostPID"):  # the hook would stop every MariaDB of the node
             problems[:0] = _check_stop(container)
         if container in databases:
@@ -189,17 +206,6 @@ def _check_stop(container: Obj) -> Iterator[tuple[str, str, Obj]]:
             "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
         )
         yield "ignores-sigterm", problem, {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _STOP_SERVER]}}}}
-
-
-def _check_readiness(container: Obj) -> Iterator[tuple[str, str, Obj]]:
-    """A startup probe's delay and period stay: they also keep the liveness probe away from a start."""
-    probe = container.get("readinessProbe") or {}
-    delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
-    if max(delay_s, period_s) > _LONG_DELAY_S:
-        problem = f"has a readinessProbe that can keep clients waiting for {delay_s + period_s} s after each start"
-        patience_s = period_s * probe.get("failureThreshold", 3)
-        change = {"initialDelaySeconds": 0, "periodSeconds": 2, "failureThreshold": (patience_s + 1) // 2}
-        yield "readiness-delay", problem, {"readinessProbe": change}
 
 
 def _check_start(container: Obj, least_s: int) -> Iterator[tuple[str, str, Obj]]:
@@ -239,6 +245,22 @@ def explain_old_losses(container: Obj) -> str:
         f"The old patch may have replaced {', and '.join(losses)}. hamgr cannot restore that: compare the pod template "
         "with your own manifest, or with an earlier revision in its rollout history"
     )
+
+
+def _check_readiness(workload: Workload) -> Iterator[Finding]:
+    """There is no patch: only the owner knows why the probe waits, and whether the server can bear it more often."""
+    spec = (workload.template or next(iter(workload.pods), {})).get("spec") or {}
+    for container in listed_in(spec, "containers"):
+        probe = container.get("readinessProbe") or {}
+        delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
+        if max(delay_s, period_s) > _LONG_DELAY_S:
+            patience_s = period_s * probe.get("failureThreshold", 3)
+            text = (
+                f"{workload.id} can keep clients waiting for {delay_s + period_s} s after each start, because of the "
+                f"readinessProbe of container {container['name']}{_SHORTEN}, with a failureThreshold of "
+                f"{(patience_s + 1) // 2}. That change restarts the pod"
+            )
+            yield Finding("readiness-delay", text, resource=workload.id)
 
 
 def _check_versions(workload: Workload) -> Iterator[Finding]:

@@ -80,7 +80,8 @@ def test_one_patch_has_the_label_the_strategy_and_every_correction(world, flags)
     assert result.output.index("restarts the pod once") < result.output.index("The patch is applied")
     world.deployment["spec"] |= RECREATE
     world.spec["containers"][0] |= patch["spec"]["template"]["spec"]["containers"][0]
-    assert list(advise(Workload(DEPLOYMENT, world.deployment, ()))) == []
+    assert "readinessProbe" not in json.dumps(patch)
+    assert [each.code for each in advise(Workload(DEPLOYMENT, world.deployment, ()))] == ["readiness-delay"]
     assert "spec" not in run_protect(world, "--yes", "--fix")[1][0]
 
 
@@ -398,8 +399,8 @@ def test_a_database_outside_its_claim_is_refused_with_the_advice_to_take_a_dump(
 
 
 def test_each_of_the_doctors_own_patches_also_sets_recreate(world):
-    specs = [json.loads(shlex.split(each.text.split("`")[1])[-1])["spec"] for each in world.advice]
-    assert [spec.get("strategy") for spec in specs] == [RECREATE["strategy"]] * 4
+    specs = [json.loads(shlex.split(each.text.split("`")[1])[-1])["spec"] for each in world.advice[:-1]]
+    assert [spec.get("strategy") for spec in specs] == [RECREATE["strategy"]] * 3
 
 
 @pytest.mark.parametrize(
@@ -411,7 +412,7 @@ def test_the_summary_names_the_strategy_unless_it_was_set_without_the_patch(worl
 
 
 def test_a_user_who_may_not_list_pods_gets_no_restart_of_a_database_without_a_claim():
-    container = {"name": "db", "image": "mariadb:11.4", "readinessProbe": {"initialDelaySeconds": 60}}
+    container = {"name": "db", "image": "mariadb:11.4", "command": ["mysqld_safe"]}
     obj = {
         "metadata": {"name": "db", "namespace": "default"},
         "spec": {"replicas": 1, "template": {"spec": {"containers": [container]}}},
@@ -458,9 +459,9 @@ def test_on_a_terminal_each_problem_and_the_remedy_stand_once_and_a_risk_precede
     pretend_terminal(monkeypatch)
     world.advice += (Finding("commits-unsynced", "db may lose commits", resource=world.name),)
     result, _ = run_protect(world, answer="n\n")
-    assert result.stderr.startswith(f"  ! db may lose commits.\n{FAILOVER_LOSES}\n")
+    assert f"  ! db may lose commits.\n{FAILOVER_LOSES}\n" in result.stderr
     lines = result.stdout.splitlines()
     assert lines[0] == f"{world.name} is protected, and can fail over."
-    assert [line.startswith("  ! ") for line in lines[1:]] == [True] * 4 + [False] * 3
+    assert [line.startswith("  ! ") for line in lines[1:]] == [True] * 3 + [False] * 3
     assert result.output.count("--fix") == 1
     assert "Not corrected: " in run_protect(world, "--yes", "--full")[0].stdout

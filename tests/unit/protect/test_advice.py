@@ -6,7 +6,7 @@ import pytest
 from fixtures.old_probes import make_old_probe
 from hamgr_sandbox.plain_workloads import make_deployment
 
-from hamgr.kube.objects import DEPLOYMENT
+from hamgr.kube.objects import DEPLOYMENT, PVC
 from hamgr.protect.workloads.advice import advise, combine_patches, merge_changes
 from hamgr.protect.workloads.start_probes import measure_start_limit
 from hamgr.protect.workloads.workload import Workload
@@ -122,6 +122,27 @@ def test_the_old_probe_is_removed_and_its_possible_losses_are_named():
 def test_a_command_that_the_old_probe_had_wrapped_is_restored_with_the_longer_timeout():
     patched = apply_fix(livenessProbe=make_old_probe("/data", wrapped=PING["exec"]["command"]))
     assert patched == {"livenessProbe": PING | {"timeoutSeconds": 10, "initialDelaySeconds": 3600}}
+
+
+@pytest.mark.parametrize("kind", [DEPLOYMENT, PVC])
+def test_no_advice_quotes_the_command_that_the_old_probe_had_wrapped(kind):
+    probe = make_old_probe("/data", wrapped=["check-db", "root", "canary"])
+    workload = make_workload(livenessProbe=probe)
+    if kind is PVC:
+        pod = workload.template | {"metadata": {"name": "db-0"}}
+        workload = Workload(PVC, {"metadata": {"name": "data", "namespace": "shop"}, "spec": {}}, (pod,))
+    found = {each.code: each.text for each in advise(workload)}
+    assert "canary" not in str(found)
+    assert ("first four items" if kind is PVC else "--fix`") in found["old-write-probe"]
+
+
+def test_a_slow_readiness_probe_gets_advice_and_no_patch():
+    workload = make_workload(readinessProbe=TCP | {"initialDelaySeconds": 60})
+    (finding,) = advise(workload)
+    assert finding.code == "readiness-delay"
+    assert "periodSeconds to 2, with a failureThreshold of 15" in finding.text
+    assert "kubectl" not in finding.text
+    assert combine_patches(workload) == ((), {})
 
 
 def test_a_users_own_probe_that_writes_stays():

@@ -159,16 +159,15 @@ def test_pods_that_leave_one_node_share_the_room_on_the_others(world):
 
 def test_each_advice_ends_with_its_patch(world):
     container = world.template["containers"][0]
-    container.update(command=["mysqld_safe"], readinessProbe={"initialDelaySeconds": 60})
+    container.update(command=["mysqld_safe"])
     del world.deployment["spec"]["strategy"]
     found = list(advise(world.collect()))
-    assert [each.code for each in found] == ["rolling-update", "ignores-sigterm", "readiness-delay"]
+    assert [each.code for each in found] == ["rolling-update", "ignores-sigterm"]
     strategy, *changes = (json.loads(shlex.split(each.text.split("`")[1])[-1])["spec"] for each in found)
     world.deployment["spec"].update(strategy)
     for change in changes:
         container.update(change["template"]["spec"]["containers"][0])
     assert list(advise(world.collect())) == []
-    assert container["readinessProbe"]["failureThreshold"] * container["readinessProbe"]["periodSeconds"] == 30
 
 
 def test_recreate_is_not_advised_as_harmless_during_a_rollout(world):
