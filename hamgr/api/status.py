@@ -313,7 +313,13 @@ def verdict(findings: Iterable[Finding]) -> int:
 BLOCKS_FAILOVER = frozenset(name for name, code in codes.CODES.items() if code.answer == codes.NO)
 """Codes of findings whose resource, node or cluster could not fail over."""
 
-VERDICTS = ("OK", "WARN", "CRIT")  # in words
+VERDICTS = ("OK", "WARN", "CRIT", "UNKNOWN")  # in words
+UNKNOWN = VERDICTS.index("UNKNOWN")
+
+
+def judge_health(doc: StatusDoc) -> int:
+    """Return an index into `VERDICTS`. Without a finding, a node that has not been heard yet leaves it unknown."""
+    return verdict(doc.found) or (UNKNOWN if any(each.code == codes.NODE_UNHEARD for each in doc.notices) else 0)
 
 
 MOVES_AWAY, PROMOTES_REPLICA = "it moves to another zone", "a replica is promoted"

@@ -13,7 +13,7 @@ import click
 
 from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
-from hamgr.api.status import VERDICTS, StatusDoc, complete, verdict
+from hamgr.api.status import UNKNOWN, VERDICTS, StatusDoc, complete, judge_health
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.connection import open_store, store_config, target
 from hamgr.cli.current_status import NEW_LEADER, fetch
@@ -22,7 +22,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
-from hamgr.cli.render.status import UNKNOWN, render_oneline, render_status
+from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.cli.screen import clipped, fitted, wants_short_form
 from hamgr.cli.status_now import quick_look, written
 from hamgr.store.errors import StoreError
@@ -140,7 +140,7 @@ def fetch_checked(
 
 
 def _as_document(doc: StatusDoc, led: bool, output: str) -> str:
-    word = VERDICTS[verdict(doc.found)]
+    word = VERDICTS[judge_health(doc)]
     failover = {name: each.to_value() for name, each in Verdicts(doc).judge_all()}
     return as_document({**complete(doc), "led": led, "verdict": word, "failover": failover}, output)
 

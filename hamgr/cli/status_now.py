@@ -12,11 +12,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from hamgr.api.exits import Exit
-from hamgr.api.status import OLD_S, REFRESH_S, Finding, StatusDoc
+from hamgr.api.status import OLD_S, REFRESH_S, UNKNOWN, Finding, StatusDoc
 from hamgr.cli.connection import resolve, store_config
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
-from hamgr.cli.render.status import UNKNOWN, render_oneline, render_status
+from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.store.glance import glance
 

@@ -15,7 +15,7 @@ from prometheus_client.registry import Collector
 from hamgr import __version__
 from hamgr.api.codes import YES, look_up
 from hamgr.api.incident import seconds
-from hamgr.api.status import ResourceStatus, StatusDoc, verdict
+from hamgr.api.status import ResourceStatus, StatusDoc, judge_health
 from hamgr.api.verdict import Verdicts
 from hamgr.daemon.sources import Sources
 from hamgr.store.errors import StoreError
@@ -65,8 +65,8 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
     yield _gauge("hamgr_maintenance", "Whether maintenance-mode is on.", float(document.maintenance))
     revision = "The revision of the current cluster file, as `hamgr config history` has it."
     yield _gauge("hamgr_config_revision", revision, float(document.revision))
-    text = "Cluster health, as the exit code of `hamgr status -s`: 0 OK, 1 WARN, 2 CRIT."
-    yield _gauge("hamgr_verdict", text, float(verdict(document.found)))
+    text = "Cluster health, as the exit code of `hamgr status -s`: 0 OK, 1 WARN, 2 CRIT, 3 UNKNOWN."
+    yield _gauge("hamgr_verdict", text, float(judge_health(document)))
     findings = GaugeMetricFamily(
         "hamgr_findings", "Findings that need an operator's attention.", labels=["severity", "code"]
     )

@@ -10,7 +10,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from hamgr.api.causes import list_warnings
 from hamgr.api.short_ids import shorten_ids
-from hamgr.api.status import StatusDoc, verdict
+from hamgr.api.status import StatusDoc, judge_health
 from hamgr.cli.change import difference
 from hamgr.cli.events import is_routine_scheduling
 from hamgr.cli.render.incident import outage_in_short
@@ -28,7 +28,12 @@ PAGES = (
     ("/events", "Events"),
     ("/configuration", "Configuration"),
 )
-_HEADLINES = ("Serves, and could fail over now", "Warning: see the findings", "Critical: an operator must act")
+_HEADLINES = (
+    "Serves, and could fail over now",
+    "Warning: see the findings",
+    "Critical: an operator must act",
+    "Unknown: hamgr has not heard from every node yet",
+)
 _STALE = "Critical: no leader reports, so expect no failover"
 _EVENTS = 500  # on one page, the newest first
 
@@ -56,8 +61,8 @@ def cluster(doc: StatusDoc, record: Record) -> str:
         "cluster.html",
         "/",
         doc,
-        verdict=verdict(doc.found),
-        headline=_STALE if doc.is_stale else _HEADLINES[verdict(doc.found)],
+        verdict=judge_health(doc),
+        headline=_STALE if doc.is_stale else _HEADLINES[judge_health(doc)],
         warnings=list_warnings(doc),
         nodes=columns(doc),
         rows=rows(doc),

@@ -11,6 +11,7 @@ from hamgr.api.status import (
     CRITICAL,
     MOST_OF_A_KIND,
     STANDBY_WARMING,
+    UNKNOWN,
     VERDICTS,
     FailedAction,
     FenceStatus,
@@ -19,6 +20,7 @@ from hamgr.api.status import (
     ResourceStatus,
     StatusDoc,
     failing,
+    judge_health,
     shorten,
     some_of,
     verdict,
@@ -42,7 +44,6 @@ class Line:
     details: tuple[str, ...] = ()  # further lines, already indented
 
 
-UNKNOWN = 3
 """The exit code with which monitoring plugins say that they do not know."""
 
 _TRANSIENT = ("Starting", "Stopping", "Promoting", "Demoting", "Migrating")
@@ -95,9 +96,7 @@ def render_status(
 def _headline(doc: StatusDoc, led: bool, zone: tzinfo | None) -> str:
     """The summary in a line."""
     who = f"{doc.leader} leads" if led else "NONE leads"
-    state = "maintenance" if doc.maintenance else VERDICTS[verdict(doc.found)]
-    if state == VERDICTS[0] and _list_unheard(doc):
-        state = "UNKNOWN"
+    state = "maintenance" if doc.maintenance else VERDICTS[judge_health(doc)]
     fencing = "" if doc.stonith_enabled else ", fencing is DISABLED"
     members = f"{doc.members} of {len(doc.nodes)} nodes with hamgrd"
     return f"{doc.cluster}: {state}{fencing}, {who}, {members}, {render_time(doc.updated_at, zone)}"

@@ -97,7 +97,7 @@ def publish_stop(kube: Kube, namespace: str, store: Store, stop: Mapping[str, st
     if found.pop(MEMBERS).entries:
         return
     values = {key: value for snapshot in found.values() for key, value in snapshot.values.items() if key != "leader"}
-    body = {"data": {"leader": "", "verdict": VERDICTS[-1]}, "binaryData": {FIELD: pack(values | {STOPPED: stop})}}
+    body = {"data": {"leader": "", "verdict": "CRIT"}, "binaryData": {FIELD: pack(values | {STOPPED: stop})}}
     kube.patch_merge(CONFIG_MAP.path(name_of(store.config.cluster), namespace), body, timeout_s=_STOP_S)
 
 

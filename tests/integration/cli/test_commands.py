@@ -121,6 +121,8 @@ def test_the_one_line_status_waits_for_an_unheard_node(store, leadership, capsys
     assert main(["status", "-s"]) == code
     leader.join()
     assert capsys.readouterr().out.startswith(f"CLUSTER {word}: ")
+    assert main(["status", "--output", "json"]) == 0
+    assert json.loads(capsys.readouterr().out)["verdict"] == word
 
 
 def test_status_is_what_the_leader_published(store, leadership, capsys):

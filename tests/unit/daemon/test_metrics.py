@@ -57,3 +57,4 @@ def test_the_verdict_and_what_was_found_are_those_of_the_status_line():
     assert 'hamgr_findings{code="resource-down",severity="critical"} 1.0' in lines
     assert render_oneline(document)[1] == 2
     assert "hamgr_verdict 0.0" in exposed(StatusDoc("c"))
+    assert "hamgr_verdict 3.0" in exposed(StatusDoc("c", notices=(Finding("node-unheard", "n2 is unheard"),)))
