@@ -20,6 +20,7 @@ from hamgr.api.status import some_of
 from hamgr.cli.connection import DEFAULT_CONFIG, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
+from hamgr.files import read_text_file
 from hamgr.kube.errors import AlreadyExists, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, SECRET, Kind, name_of
@@ -83,6 +84,13 @@ def _is_allowed(path: Path, bit_of_others: int) -> bool:
     return bool(found.st_mode & (bit_of_others << shift))
 
 
+def _read_pem(path: Path) -> str:
+    try:
+        return read_text_file(path)
+    except OSError as error:
+        raise CommandError(f"{path} cannot be read: {error.strerror}", Exit.CONFIG) from None
+
+
 def _check_node(kube: Kube, node: str) -> str:
     """Return a warning if Kubernetes has no Node of the name that hamgrd will use."""
     name = node or platform.node().lower()
@@ -136,7 +144,7 @@ def setup(
     why_copied = next(filter(None, map(_explain_copy, given.values())), "")
     if why_copied or not is_for_this_host:
         places = {key: f"etcd-{key}.pem" for key in given}
-        files = {places[key]: path.read_text() for key, path in given.items()}
+        files = {places[key]: _read_pem(path) for key, path in given.items()}
     else:
         places = {key: str(path.absolute()) for key, path in given.items()}  # a renewal may change a link's target
         files = {}

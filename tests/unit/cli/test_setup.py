@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from fixtures.checked_world import ScriptedKube
 
 from hamgr.cli import setup
+from hamgr.cli.exits import CommandError
 from hamgr.kube.objects import NODE
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the service reads only files of root")
@@ -69,3 +70,10 @@ def test_a_host_name_that_is_no_node_gets_the_option_and_the_likely_name(run, tm
     assert "no Node named n1," in output
     assert "(n1.example.com), repeat this command with `--force --node NAME`" in output
     assert "Warning" not in run(pem, "--node=n1.example.com")[0]
+
+
+def test_a_certificate_that_is_no_text_is_named(run, tmp_path):
+    pem = write_pem(tmp_path / "root/etcd.pem")
+    pem.write_bytes(pem.read_bytes() + b"\xff")
+    with pytest.raises(CommandError, match=r"etcd\.pem cannot be read: it is not UTF-8 text"):
+        run(pem)

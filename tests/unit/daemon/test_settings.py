@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from typing import get_args
 
 import pytest
@@ -9,7 +10,9 @@ import yaml
 
 from hamgr.cli.connection import Target, web_settings
 from hamgr.cluster.settings import ControllerSettings
+from hamgr.clusterfile.preset_reader import FILE as PRESETS_FILE
 from hamgr.daemon import wiring
+from hamgr.daemon.presets import load_presets
 from hamgr.daemon.selffence.bound import bound_of, guard_options
 from hamgr.daemon.settings import (
     DaemonSection,
@@ -265,3 +268,11 @@ def test_the_controllers_defaults_are_the_daemons(tmp_path: Path) -> None:
 
 def test_every_setting_is_explained() -> None:
     assert [key for key in leaves(Settings) if f"| `{key}` | " not in PAGE.read_text()] == []
+
+
+def test_a_presets_file_without_an_end_is_refused(tmp_path):
+    (tmp_path / PRESETS_FILE).symlink_to("/dev/zero")
+    settings = SimpleNamespace(
+        store="etcd", power_fence=SimpleNamespace(enabled=False), kubernetes=SimpleNamespace(namespace="default")
+    )
+    assert "larger than 16 MiB" in str(load_presets(settings, tmp_path).problems)
