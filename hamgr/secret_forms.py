@@ -14,7 +14,7 @@ NAMES = (
 )
 """How the name of a secret ends. Not `secret` or `secret_key`: those parameters tell an agent which Secret to read."""
 _SECRET_NAMES = r"secret(?:[-_]?key(?:[-_]?base)?)?"
-_VARIABLE_NAMES = r"_(?:KEY|PW|SALT)|CLI_AUTH"
+_VARIABLE_NAMES = r"_(?:KEY|PW|SALT)|CLI_AUTH|(?i:sst[-_]auth)"
 VARIABLE = re.compile(rf"(?i:{NAMES}s?|{_SECRET_NAMES}|{_VARIABLE_NAMES}|masterauth)(?:_?\d+)?\Z")
 """Searches the name of a container's variable."""
 
@@ -57,6 +57,9 @@ _FORMS = tuple(
         rf"(?:\bPASSWORD\s+|(?i:\bpassword\(|\b(?:with|encrypted|login) password\s+))(?P<secret>{_QUOTED})",
         rf"(?i)--(?:[a-z-]{{0,40}}(?:password|passwd|token|secret)|pass|(?:api|secret|access)-key){_GAP}(?!-){_WORD}",
         rf"\b(?:requirepass|masterauth){_GAP}(?!-|(?:is|to|was|and|or|in)\b){_WORD}",
+        r"temporary password is generated for \S+: (?P<secret>\S+)",  # mysqld --initialize
+        rf"\.auth\(\s*(?:{_QUOTED})\s*,\s*(?P<secret>{_QUOTED})",  # MongoDB's shell
+        rf"(?i)\b(?:set)?user \S+ (?:on|off)\b[^\n>]{{0,300}}? >(?![ /&]){_WORD}",  # a rule of Redis's ACL
         _match_option(r"mysql[a-z]*|mariadb(?:-[a-z]+)?|mariabackup|xtrabackup|mongo[a-z]*|sshpass", "-p"),
         _match_option(r"mongo[a-z]*|sshpass|cqlsh|cypher-shell|login", f"-p{_GAP}"),
         _match_option(r"(?:redis|valkey|keydb)-(?:cli|benchmark)", f"(?:-a|(?i:auth)){_GAP}"),
