@@ -60,9 +60,10 @@ def _list_diskless(story: Story) -> set[str]:
 
 def _warn_of_unsynced(story: Story, unsynced: Mapping[str, str]) -> str:
     of_nodes = [fence for fence in story.fences if fence.outcome == "succeeded" and "/" not in fence.target]
-    has_lost_node = any(unsynced.keys() & fence.workloads for fence in of_nodes)
-    unless = "" if has_lost_node else ", unless the server kept running or stopped cleanly"
-    return f"Writes may be lost in {some_of(sorted(unsynced))}{unless}. {'. '.join(unsynced.values())}."
+    fenced = unsynced.keys() & {name for fence in of_nodes for name in fence.workloads}
+    groups = ((fenced, ""), (unsynced.keys() - fenced, ", unless the server kept running or stopped cleanly"))
+    warnings = [f"Writes may be lost in {some_of(sorted(names))}{unless}" for names, unless in groups if names]
+    return f"{'. '.join((*warnings, *unsynced.values()))}."
 
 
 def describe_verdict(workload: str, verdict: DataVerdict) -> str:

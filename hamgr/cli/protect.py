@@ -256,6 +256,8 @@ def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, option
     _say(FAILOVER_LOSES)
     _say(describe_failover_price(name, offer.pods))
     if options.dry_run:
+        if examined.unaccepted_loss and not changes.accepts_loss:
+            _say(f"This patch does not let {name} fail over. Correct the settings above, or add --accept-loss.")
         if is_short and not options.fix:
             _say("\n".join(list_corrections(examined.diagnosis.findings, name)))
         patch = _make_patch(offer, changes, allow_replicas=options.allow_replicas)

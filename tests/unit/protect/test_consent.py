@@ -126,3 +126,10 @@ def test_only_its_own_flag_or_question_gives_the_consent(unlabelled, monkeypatch
     assert [each["annotations"] for each in patches] == [CONSENT] * is_accepted
     assert "appendonly=no" in result.stderr
     assert ("--accept-loss. Nothing was changed" in str(result.exception)) is not is_accepted
+
+
+@pytest.mark.parametrize("flags", [[], ["--accept-loss"]])
+def test_a_dry_run_says_that_the_label_alone_is_not_enough(unlabelled, monkeypatch, flags):
+    monkeypatch.setattr(protect, "open_running_store", lambda where, open_store: open_store(where))
+    result = CliRunner().invoke(protect.protect, [unlabelled.name, "--dry-run", *flags], catch_exceptions=False)
+    assert ("This patch does not let" in result.stderr, "accept-loss" in result.stdout) == (not flags, bool(flags))
