@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -39,7 +40,7 @@ class Layout:
 class Engine:
     """names: a pattern for one word in the last name of its images. programs: a pattern for its server's program.
 
-    question: how to ask a running server for its data directory.
+    question: how to ask a running server for its data directory. other_ports: what else its images may listen on.
     version_parts: how many numbers a tag needs to stay on one release series.
     """
 
@@ -50,6 +51,11 @@ class Engine:
     question: str
     layouts: tuple[Layout, ...]
     version_parts: int = 1
+    other_ports: tuple[int, ...] = ()
+
+    def may_listen_on(self, port: int) -> bool:
+        """Owners who move a server's port mostly take one of the next."""
+        return self.port <= port < self.port + 10 or port in self.other_ports
 
 
 _BITNAMI = "bitnami(legacy|secure)?/"
@@ -81,7 +87,10 @@ ENGINES = (
     ),
     Engine(
         POSTGRES,
-        names="postgres(ql)?|pgsql|postgis|pgvector|pgvecto|pgrouting|pgautoupgrade|timescaledb|paradedb|citus",
+        names=(
+            "postgres(ql)?|pgsql|postgis|pgvector|pgvecto|pgrouting|pgduckdb|pgautoupgrade|timescaledb"
+            "|paradedb|citus|spilo"
+        ),
         programs="postgres|postmaster|pg_ctl|run-postgresql",
         port=5432,
         question="SHOW data_directory",
@@ -90,14 +99,16 @@ ENGINES = (
             _make_postgres_layout(f"{_POSTGRES_HOME}/MAJOR/docker", _POSTGRES_HOME, range(18, 1000)),
             _make_bitnami_layout("postgresql", variables=_BITNAMI_PGDATA),
             Layout(".*/timescaledb-ha", "/home/postgres/pgdata/data", variables=_PGDATA),
+            Layout(".*/spilo.*", "/home/postgres/pgdata/pgroot/data", variables=(*_PGDATA, ("PGROOT", "/data"))),
             Layout(r"(sclorg|centos|fedora|rhel\d+|rhscl)/postgresql-\d.*", "/var/lib/pgsql/data/userdata"),
         ),
     ),
     Engine(
         REDIS,
-        names="redis|valkey|keydb|redict",
+        names="redis(earch|graph|mod|timeseries)?|rejson|valkey|keydb|redict|falkordb",
         programs="(redis|redis-stack|valkey|keydb|redict)-server",
         port=6379,
+        other_ports=(8001,),
         question="CONFIG GET dir",
         layouts=(
             Layout("library/redis|valkey/valkey", "/data", "/data", is_common=True),
@@ -107,9 +118,10 @@ ENGINES = (
     ),
     Engine(
         MYSQL,
-        names="mariadbd?|mysqld?|percona",
+        names="mariadbd?|mysqld?|percona|greatsql",
         programs="(mysqld|mariadbd)([-_]safe)?|run-mysqld",
         port=3306,
+        other_ports=(33060,),
         question="SELECT @@datadir",
         layouts=(
             Layout("library/(mariadb|mysql)", _MYSQL_HOME, _MYSQL_HOME, is_common=True),
@@ -123,12 +135,18 @@ ENGINES = (
     ),
 )
 
-# Words that mark a client, an exporter, a proxy, an operator, or an application that only names its database.
+# Words that mark a program that may have a server's port without being one. Percona's proxies have an operator's image.
+_PROXY = re.compile(r"\w*proxy\w*|router|pooler|pgbouncer|pgpool|sentinel|operator|connector|sidecar|exporter|nginx")
+# These also mark a client, or an application that only names its database.
 _TOOL = re.compile(
-    r"clients?|cli|shell|tools?|toolkit|exporter|metrics|monitor|agent|sidecar|init|operator|controller|manager"
-    r"|\w*proxy\w*|router|pooler|pgbouncer|pgpool|sentinel|\w*backups?|\w*dump|pgbackrest|restore|migrat\w+|connector"
-    r"|admin|ui|web|express|commander|insight|workbench|meta|mcp|zabbix|nginx|apache|php"
+    rf"{_PROXY.pattern}|clients?|cli|shell|tools?|toolkit|metrics|monitor|agent|init|controller|manager"
+    r"|\w*backups?|\w*dump|pgbackrest|restore|migrat\w+"
+    r"|admin|ui|web|express|commander|insight|workbench|meta|mcp|zabbix|apache|php"
 )
+# Only as the last word: redis-worker is an application, but worker-redis is its Redis.
+_APPLICATION = re.compile("api|worker|consumer|producer|reader|sync|seed")
+# Oracle and MariaDB name the server only in the path before these.
+_EDITION = re.compile("(community|enterprise)-server")
 _POSTGRES_MAJORS = range(9, 40)  # any other number in a tag is a version of the image, or of an extension
 
 
@@ -169,17 +187,26 @@ def find_engine_of_program(program: str) -> Engine | None:
 
 def is_tool(name: str) -> bool:
     """Return whether the name of an image, a container or a script marks something that is no database server."""
-    return any(map(_TOOL.fullmatch, _split_words(name.rpartition("/")[2].partition(":")[0].partition("@")[0])))
+    return any(map(_TOOL.fullmatch, _split_words(_read_last_name(name))))
+
+
+def find_engine_on_port(reference: str, ports: Collection[int]) -> Engine | None:
+    """Return the server that the image names, if it has that server's port, even as mysql-with-backup or web-mysql."""
+    name = _read_last_name(reference)
+    engine = _find_engine_of_name(name)
+    is_proxy = any(map(_PROXY.fullmatch, _split_words(name)))
+    return engine if engine and engine.port in ports and not is_proxy else None
 
 
 @lru_cache(maxsize=4096)
 def identify_image(reference: str, engine: Engine | None = None) -> Image:
-    """Recognize a server by the image's last name, in any registry. engine: the one that its command starts."""
+    """Recognize a server by the image's last name, in any registry. engine: the one that it is known to start."""
     tagged, _, digest = reference.partition("@")
     *parents, last = tagged.split("/")
     name, _, tag = last.partition(":")
-    named = None if is_tool(name) else _find_engine_of_name(name)
-    engine = engine or named
+    named = _find_engine_of_name("/".join(parents[-1:]) if _EDITION.fullmatch(name) else name)
+    is_other = is_tool(name) or any(map(_APPLICATION.fullmatch, _split_words(name)[-1:]))
+    engine = engine or (None if is_other else named)
     if engine is None:
         return Image()
     version = _read_version(engine, name, tag) if named is engine else ()
@@ -188,6 +215,10 @@ def identify_image(reference: str, engine: Engine | None = None) -> Image:
     common = [each for each in layouts if each.is_common]
     has_plain_name = bool(re.fullmatch(engine.names, name))
     return Image(engine, version, tuple(own or common), bool(own), has_plain_name, bool(digest))
+
+
+def _read_last_name(reference: str) -> str:
+    return reference.rpartition("/")[2].partition(":")[0].partition("@")[0]
 
 
 def _split_words(name: str) -> list[str]:
@@ -216,5 +247,5 @@ def _read_version(engine: Engine, name: str, tag: str) -> tuple[int, ...]:
     if named := re.search(r"(?<![a-z])(?:pg|postgres(?:ql)?)-?(\d\d)(?!\d)", f"{tag} {name}"):
         return (int(named[1]),)
     # An extension's tag begins with the extension's version, except that of PostGIS and of images built on it.
-    shows_server = re.search("postg|pgsql|pgrouting|pgautoupgrade", name)
+    shows_server = re.search("postg|pgsql|pgrouting|pgduckdb|pgautoupgrade", name)
     return version if shows_server and version and version[0] in _POSTGRES_MAJORS else ()

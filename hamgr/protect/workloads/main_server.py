@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
@@ -14,6 +15,7 @@ from hamgr.protect.workloads.known_images import MYSQL, POSTGRES, REDIS, Engine,
 GetConfigMap = Callable[[str], Obj | None]
 """Returns None for a missing ConfigMap, and may raise KubeError."""
 
+_LOG_SHIPPER = re.compile(r"\b(logs?|logger|logging|fluentd?|fluentbit|filebeat|promtail)\b")
 _LOST_WITH_POD = {"emptyDir", "ephemeral", "hostPath", "configMap", "secret", "projected", "downwardAPI"}
 
 
@@ -45,7 +47,8 @@ class Container:
     def is_helper(self) -> bool:
         """Whether its name marks it as a tool, or it has a server's image and runs something else."""
         image = self.launch.image
-        return not self.engine and (is_tool(self.name) or is_tool(image) or identify_image(image).has_plain_name)
+        is_marked = is_tool(self.name) or is_tool(image) or _LOG_SHIPPER.search(f"{self.name} {image}")
+        return not self.engine and bool(is_marked or identify_image(image).has_plain_name)
 
     @property
     def is_sql_server(self) -> bool:
@@ -66,12 +69,17 @@ class Container:
 
 
 def find_main_container(
-    pod: Obj, claim_templates: Collection[str] = (), get_config_map: GetConfigMap | None = None
+    pod: Obj,
+    claim_templates: Collection[str] = (),
+    get_config_map: GetConfigMap | None = None,
+    *,
+    has_data: bool = False,
 ) -> Container | None:
     """Return the pod's database server. If hamgr knows none, return the first container that mounts a claim.
 
     pod: or its template. claim_templates: the volumes that a StatefulSet adds.
     get_config_map: without it, all ConfigMaps count as unread. Raises KubeError if that function does.
+    has_data: its owner has named a data directory, so some container is a server even if none has a claim.
     """
     spec = pod.get("spec") or {}
     regular = listed_in(spec, "containers")
@@ -86,7 +94,8 @@ def find_main_container(
         return max(databases, key=lambda each: each.has_lasting_volume)
     # A Redis is the cache of an application that has the claim, or that comes first in a pod without one.
     stores = [each for each in with_claims or applications[:1] if each.engine]
-    return next(iter(stores or with_claims or [each for each in containers if each.claim_paths]), None)
+    others = [each for each in containers if each.claim_paths] or ((applications or containers) if has_data else [])
+    return next(iter(stores or with_claims or others), None)
 
 
 def _read_container(

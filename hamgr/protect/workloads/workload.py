@@ -118,7 +118,8 @@ class Workload:
     def find_main_container(self, pod: Obj, get_config_map: GetConfigMap | None = None) -> Container | None:
         """pod: one of its pods, or its template."""
         claimed = [name_of(each) for each in listed_in(self.obj["spec"], "volumeClaimTemplates")]
-        return find_main_container(pod, claimed, get_config_map)
+        has_data = bool(read_declared_directory(annotations_of(self.obj)))
+        return find_main_container(pod, claimed, get_config_map, has_data=has_data)
 
     def locate_data(self, server: Container) -> DataDirectory | None:
         return locate_data(server, read_declared_directory(annotations_of(self.obj)))

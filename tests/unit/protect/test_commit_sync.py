@@ -8,6 +8,7 @@ from fixtures.checked_world import CheckedWorld
 from fixtures.sick_world import SickWorld
 from hamgr_agents.durability import risks
 
+from hamgr.api.incident_data import _warn_of_unsynced
 from hamgr.api.requests import CheckProtection
 from hamgr.api.status import Finding
 from hamgr.cli import own_checks
@@ -307,3 +308,29 @@ def test_a_redis_without_a_claim_is_reported_unless_it_is_a_sidecar():
     redis, shop = {"name": "redis", "image": "redis:7", "args": SYNCED}, {"name": "shop", "image": "shop"}
     assert "no claim for its directory /data" in check_pod({"spec": {"containers": [redis, shop]}})
     assert check_pod({"spec": {"containers": [shop, redis]}}) == ""
+
+
+def test_a_redis_behind_a_log_shipper_is_the_main_server():
+    redis, shipper = {"name": "redis", "image": "redis:7"}, {"name": "ship", "image": "fluent/fluent-bit:3"}
+    assert "no claim for its directory /data" in check_pod({"spec": {"containers": [shipper, redis]}})
+
+
+@pytest.mark.parametrize("image", ["redislabs/redisearch", "redislabs/redismod"])
+def test_a_redis_with_modules_is_a_redis(image):
+    assert "appendonly=no" in check(image)
+
+
+def test_redis_reads_its_first_argument_as_a_file_of_any_name():
+    files = {"/conf/redis-config": "appendonly yes\nappendfsync always"}
+    assert check("redis:7", files, command=["redis-server", "/conf/redis-config"]) == ""
+
+
+@pytest.mark.parametrize("path", ["/etc/mysql/percona-server.conf.d/own.cnf", "/config/custom.cnf"])
+def test_the_option_files_of_other_publishers_count(path):
+    assert f"{FLUSH}=2 in {path}" in check("team/mysql:8", {path: LAZY_FILE})
+
+
+def test_an_incident_does_not_say_that_a_server_which_was_left_alone_has_lost_its_node():
+    story = SimpleNamespace(fences=[SimpleNamespace(outcome="succeeded", target="n1", workloads=("moved",))])
+    text = _warn_of_unsynced(story, {"moved": "It is lazy", "held": "So is this"})
+    assert text.startswith("Writes may be lost in moved. Writes may be lost in held, unless the server kept running")

@@ -227,6 +227,61 @@ def test_clients_exporters_proxies_and_operators_are_no_servers(image, fields):
     assert judge(make_container(image, "", **fields)) == FINE
 
 
+def on_port(port):
+    return {"ports": [{"containerPort": port}]}
+
+
+@pytest.mark.parametrize(
+    ("image", "fields"),
+    [
+        ("container-registry.oracle.com/mysql/community-server:8.4", {}),
+        ("docker.mariadb.com/enterprise-server:11.4", {}),
+        ("greatsql/greatsql", {}),
+        ("ghcr.io/zalando/spilo-16:3.2-p3", {}),
+        ("team/worker-postgres:16", {}),
+        ("team/mysql-with-backup:8", on_port(3306)),
+        ("team/web-mariadb:11", on_port(3306)),
+        ("team/shop-postgres:16", on_port(5433)),
+        ("percona/percona-server:8.0", on_port(33060)),
+        ("team/mysql:8", {"command": ["/init"]}),
+        ("team/mysql:8", {"command": ["sh", "/scripts/init.sh"]}),
+        ("team/mysql:8", {"command": ["python3", "/start.py"]}),
+        ("team/postgres:16", {"command": ["/usr/local/bin/start"]}),
+        ("team/postgres:15", shell("pg_ctlcluster 15 main start --foreground")),
+        ("team/mariadb:10.11", shell("service mariadb start && tail -f /dev/null")),
+    ],
+)
+def test_a_server_is_recognized_despite_its_name_port_or_start(image, fields):
+    assert judge(make_container(image, "", **fields)) == OUTSIDE
+
+
+@pytest.mark.parametrize(
+    ("image", "fields"),
+    [
+        ("mongo:7", on_port(27017) | {"args": ["mongos", "--configdb", "config/db:27019"]}),
+        ("bitnami/mongodb-sharded:8.0", on_port(27017) | {"name": "mongos"}),
+        ("percona/percona-xtradb-cluster-operator:1.14.0-haproxy", on_port(3306)),
+        ("mysql/mysql-router:8.0", on_port(3306)),
+        ("team/mongo-api:1", {}),
+        ("team/mysql-consumer:1", {}),
+    ],
+)
+def test_a_router_or_an_application_that_is_named_after_a_server_is_none(image, fields):
+    assert judge(make_container(image, "", **fields)) == FINE
+
+
+def test_the_annotation_makes_an_unknown_image_without_any_claim_a_server():
+    server = make_container("team/db:1", "", mounts={"/data": "scratch"})
+    assert judge(server) == FINE
+    assert judge(server, annotations={"hamgr.io/data-directory": "/data"}) == OUTSIDE
+
+
+def test_spilo_keeps_its_data_below_pgroot():
+    image = "ghcr.io/zalando/spilo-16:3.2-p3"
+    assert judge(make_container(image, "/home/postgres/pgdata")) == FINE
+    assert judge(make_container(image, "/home/postgres/pgdata", env={"PGROOT": "/pgroot"})) == OUTSIDE
+
+
 def test_mongodbs_configuration_file_names_its_directory():
     server = make_container("mongo:7", "/srv", {"/conf": "conf"}, args=["--config", "/conf/mongod.yaml"])
     assert judge(server, files={"mongod.yaml": "storage:\n  # dbPath: /old\n  dbPath: '/srv/db'\n"}) == FINE

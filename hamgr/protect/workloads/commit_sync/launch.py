@@ -19,14 +19,25 @@ from hamgr.protect.workloads.commit_sync.container import (
     read_files,
     read_variables,
 )
-from hamgr.protect.workloads.known_images import ENGINES, REDIS, Engine, find_engine_of_program, identify_image, is_tool
+from hamgr.protect.workloads.known_images import (
+    ENGINES,
+    REDIS,
+    Engine,
+    find_engine_of_program,
+    find_engine_on_port,
+    identify_image,
+    is_tool,
+)
 
 ARGUMENTS = "its arguments"
 _SERVER = re.compile("|".join(each.programs for each in ENGINES))
 _ENTRY_POINT = re.compile(r"(docker-)?entrypoint\.sh|run\.sh")
 _SHELL = re.compile(r"(ba|da|a)?sh|su|runuser")
 _NO_WRAPPERS = frozenset({"echo", "printf", "chown", "chmod", "mkdir", "install", "rm", "pgrep", "pkill", "pidof"})
-_SUPERVISORS = frozenset({"supervisord", "runsvdir", "s6-svscan", "patroni"})
+_STARTER = re.compile(r"supervisord|runsvdir|s6-svscan|patroni|(my_)?init(\.sh)?|(start|run|launch)(up|[-_]db)?(\.py)?")
+_SERVICE_START = re.compile(
+    r"(\bservice |/etc/init\.d/)(mysql|mariadb|postgresql|mongo|redis)\S* (re)?start\b|\bpg_ctlcluster .*start\b"
+)
 _KEYWORDS = frozenset({"if", "then", "else", "do", "while", "until", "{", "!", "time"})
 _WRAPPER = re.compile(
     r"exec|env|gosu|su-exec|sudo|runuser|setpriv|chroot|(io)?nice|nohup|setsid|numactl|taskset|timeout|tini|dumb-init"
@@ -56,7 +67,7 @@ class Launch:
     """How a container starts its server.
 
     program: empty if the command does not name the server. named_files: mounted files that a script uses, as with `cp`.
-    last_program: what its last command runs.
+    last_program: what its last command runs. starts_service: a command is like `service mariadb start`.
     """
 
     image: str
@@ -66,6 +77,7 @@ class Launch:
     files: Mapping[str, str]
     named_files: Sequence[str]
     last_program: str = ""
+    starts_service: bool = False
 
     def find_files(self, patterns: Iterable[str]) -> list[str]:
         """Return the mounted files in the order of the patterns, and alphabetically within each."""
@@ -87,23 +99,24 @@ def read_launch(spec: Obj, container: Obj, read: ReadConfigMap) -> Launch:
     used = {path for each in commands if not _find_start(each) for path in re.findall(r"/[\w./*-]+", " ".join(each))}
     last_program = _find_program(commands[-1]) if commands else ""
     arguments = [word for word in arguments if word != _UNKNOWN]
-    return Launch(container.get("image", ""), program, arguments, variables, files, sorted(used), last_program)
+    image, starts_service = container.get("image", ""), any(map(_starts_service, commands))
+    return Launch(image, program, arguments, variables, files, sorted(used), last_program, starts_service)
 
 
 def find_started_engine(launch: Launch, container: Obj) -> Engine | None:
     """Return the server that the container starts. A client or a backup job may have a server's image."""
-    if "--sentinel" in launch.arguments:
+    if "--sentinel" in launch.arguments or "mongos" in (container["name"], posixpath.basename(launch.last_program)):
         return None
     if launch.program:
         return find_engine_of_program(launch.program)
     image = identify_image(launch.image)
+    ports = [each.get("containerPort", 0) for each in listed_in(container, "ports")]
     if image.engine is None:
-        return None
-    ports = [each.get("containerPort") for each in listed_in(container, "ports")]
-    if ports and not image.has_plain_name and image.engine.port not in ports and not image.is_known:
+        return find_engine_on_port(launch.image, ports)
+    if ports and not (image.has_plain_name or image.is_known or any(map(image.engine.may_listen_on, ports))):
         return None  # an application whose image is named after its database, such as shop-mysql
     is_server = image.engine.port in ports or _keeps_default_start(container) or _runs_own_starter(launch, container)
-    return image.engine if is_server else None
+    return image.engine if is_server or launch.starts_service else None
 
 
 def _keeps_default_start(container: Obj) -> bool:
@@ -118,8 +131,13 @@ def _runs_own_starter(launch: Launch, container: Obj) -> bool:
     """Return whether the command ends in a script or program of the owner's that nothing marks as a tool."""
     program = launch.last_program
     is_own = program.endswith(".sh") or ("/" in program and not posixpath.dirname(program).endswith("bin"))
-    is_own = is_own or posixpath.basename(program) in _SUPERVISORS
-    return is_own and not is_tool(program) and not is_tool(container["name"])
+    is_starter = _STARTER.fullmatch(posixpath.basename(program))
+    return bool(is_starter or (is_own and not is_tool(program))) and not is_tool(container["name"])
+
+
+def _starts_service(words: Sequence[str]) -> bool:
+    """Return whether the command starts a server as a distribution's package does."""
+    return bool(_SERVICE_START.search(" ".join(words)))
 
 
 def _find_program(words: Sequence[str]) -> str:
@@ -127,7 +145,7 @@ def _find_program(words: Sequence[str]) -> str:
     for word, following in pairwise([*words, "-"]):
         name = posixpath.basename(word)
         is_script = name.endswith(".sh") and not ("entrypoint" in name and not following.startswith("-"))
-        passes_on = name in _KEYWORDS or _WRAPPER.fullmatch(name) or _SHELL.fullmatch(name)
+        passes_on = name in _KEYWORDS or _WRAPPER.fullmatch(name) or _SHELL.fullmatch(name) or name.startswith("python")
         if is_script or not (passes_on or word.startswith("-")):
             return word
     return ""

@@ -14,6 +14,7 @@ _OFF = ("0", "off", "false")
 _USUAL_FILES = (
     *("/etc/my.cnf", "/etc/my.cnf.d/*.cnf", "/etc/mysql/my.cnf", "/etc/mysql/mariadb.cnf"),
     *("/etc/mysql/mariadb.conf.d/*.cnf", "/etc/mysql/conf.d/*.cnf", "/etc/mysql/mysql.conf.d/*.cnf"),
+    *("/etc/mysql/percona-server.conf.d/*.cnf", "/config/custom.cnf"),  # Percona's and LinuxServer's
     *("/opt/bitnami/*/conf/my.cnf", "/opt/bitnami/*/conf/my_custom.cnf", "/opt/bitnami/*/conf/bitnami/*.cnf"),
 )
 _GROUPS = r"(mysqld|mariadbd?)(-[\d.]+)?|server|client-server|galera"

@@ -56,7 +56,9 @@ def _list_settings(server: Container) -> Iterator[Setting]:
         defaults["appendonly"] = variables.get("REDIS_AOF_ENABLED") or variables.get("VALKEY_AOF_ENABLED") or "yes"
     yield from (Setting(name, value, "its defaults") for name, value in defaults.items())
 
-    named = [each for each in (*_list_words(server)[:1], *launch.named_files) if each.endswith(".conf")]
+    # The server takes its first argument as a file, whatever its name is.
+    named = [each for each in _list_words(server)[:1] if each.endswith(".conf") or (launch.program and each[:1] == "/")]
+    named += [each for each in launch.named_files if each.endswith(".conf")]
     files = launch.find_files(_BITNAMI_FILES if is_bitnami else ()) + launch.find_files(named)
     if named and not files:
         yield Setting("include", named[0], ARGUMENTS)
