@@ -77,8 +77,8 @@ class Connection:
 
     @property
     def server(self) -> str:
-        """The API server's URL, for messages."""
-        return str(self._settings.host)
+        """The API server's URL, for messages. A user and password in it are left out: no request uses them."""
+        return re.sub(r"(?<=://)[^/]*@", "", str(self._settings.host), count=1)
 
     def url(self, path: str) -> str:
         """The full URL of a path that begins with a slash."""

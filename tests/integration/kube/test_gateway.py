@@ -263,10 +263,11 @@ def test_a_kubeconfigs_socks_proxy_is_used(open_kube):
 def test_nobody_listens(open_kube: Callable[..., Kube]) -> None:
     with socket.socket() as reserved:
         reserved.bind(("127.0.0.1", 0))
-        gateway = open_kube(f"http://127.0.0.1:{reserved.getsockname()[1]}")
+        gateway = open_kube(f"http://user:canary@127.0.0.1:{reserved.getsockname()[1]}")
         with pytest.raises(Unavailable, match="refuses connections") as caught:
             gateway.get(f"{PODS}/a")
     assert caught.value.reason == "Refused"
+    assert "canary" not in str(caught.value)
 
 
 def test_a_hung_server_costs_one_timeout(open_kube: Callable[..., Kube]) -> None:
