@@ -334,3 +334,12 @@ def test_an_incident_does_not_say_that_a_server_which_was_left_alone_has_lost_it
     story = SimpleNamespace(fences=[SimpleNamespace(outcome="succeeded", target="n1", workloads=("moved",))])
     text = _warn_of_unsynced(story, {"moved": "It is lazy", "held": "So is this"})
     assert text.startswith("Writes may be lost in moved. Writes may be lost in held, unless the server kept running")
+
+
+def test_the_directory_of_bitnamis_sentinel_is_not_that_of_its_redis():
+    files = {
+        "/opt/bitnami/redis/mounted-etc/redis.conf": "appendfsync always",
+        "/opt/bitnami/redis/mounted-etc/replica.conf": "dir /data",
+        "/opt/bitnami/redis/mounted-etc/sentinel.conf": 'dir "/tmp"',
+    }
+    assert check("bitnami/redis:7.4", files) == ""

@@ -60,6 +60,7 @@ def _list_settings(server: Container) -> Iterator[Setting]:
     named = [each for each in _list_words(server)[:1] if each.endswith(".conf") or (launch.program and each[:1] == "/")]
     named += [each for each in launch.named_files if each.endswith(".conf")]
     files = launch.find_files(_BITNAMI_FILES if is_bitnami else ()) + launch.find_files(named)
+    files = [each for each in files if not each.endswith("/sentinel.conf")]  # Bitnami's is in the same ConfigMap
     if named and not files:
         yield Setting("include", named[0], ARGUMENTS)
     yield from _parse_files(launch, files, set())
