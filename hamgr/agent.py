@@ -2,9 +2,11 @@
 
 from hamgr.cib.model import Footprint
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.objects import NODE, labels_of
 from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
+from hamgr.resources.executor.old_primary import OldPrimary
 from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
 from hamgr.resources.executor.sets import (
     PROMOTED,
@@ -33,6 +35,7 @@ __all__ = [
     "Footprint",
     "Metadata",
     "Ocf",
+    "OldPrimary",
     "Parameter",
     "Peer",
     "ReplicaState",

@@ -15,8 +15,7 @@ from functools import lru_cache
 from typing import Any
 from urllib.parse import quote
 
-from hamgr.secret_forms import MASK as MASK
-from hamgr.secret_forms import NAMES, NO_SECRETS, VARIABLE, drop_commands, find_secrets, is_fencing_token
+from hamgr.secret_forms import MASK, NAMES, NO_SECRETS, VARIABLE, drop_commands, find_secrets, is_fencing_token
 
 _SHORTEST = 4
 """A shorter value is masked at its own place alone: everywhere else it is a part of other words."""

@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import ClassVar
 
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTimeout, Agent
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr.resources.executor.sets import PROMOTED
 
 _STOPPED, _STARTED, _PROMOTED = "", "started", "promoted"

@@ -19,11 +19,12 @@ from dataclasses import replace
 from functools import partial
 from typing import ClassVar
 
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.errors import KubeError, Unavailable
 from hamgr.kube.objects import SECRET, SERVICE, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import address_of, grace_of
 from hamgr.resources.executor.agent import ActionContext
-from hamgr.resources.executor.metadata import Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Metadata, Parameter
 from hamgr.resources.executor.sets import UNSAFE
 from hamgr_agents.audit import TableAudit
 from hamgr_agents.durability import SETTINGS, risks

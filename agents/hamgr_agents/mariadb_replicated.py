@@ -12,9 +12,10 @@ from functools import partial
 from typing import ClassVar
 
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.objects import Obj
 from hamgr.resources.executor.agent import ActionContext, ActionResult
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata
+from hamgr.resources.executor.metadata import Action, Metadata
 from hamgr.resources.executor.sets import CHECK_SINGLE, CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS

@@ -11,8 +11,9 @@ from collections.abc import Callable, Mapping
 from typing import ClassVar
 
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.resources.executor.agent import ActionContext, ActionResult, Agent
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.pod_template import TemplateError, essence
 from hamgr_agents.pods.rollout import PodRollout

@@ -16,6 +16,7 @@ from collections.abc import Callable, Mapping
 from typing import ClassVar
 
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.errors import AlreadyExists, Forbidden, NotFound
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
@@ -63,7 +64,7 @@ from hamgr.resources.executor.agent import (
     ActionResult,
     Agent,
 )
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr.resources.executor.sets import PROMOTED
 from hamgr_agents import reads
 from hamgr_agents.monitoring import ailing

@@ -19,6 +19,7 @@ from typing import ClassVar
 
 from hamgr.batching import BatchedReads
 from hamgr.cib.ocf import Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.affinity import why_not_for_volume
 from hamgr.kube.errors import AlreadyExists, KubeError, NotFound
 from hamgr.kube.objects import (
@@ -63,7 +64,7 @@ from hamgr.kube.volumes import (
     volume_of,
 )
 from hamgr.resources.executor.agent import CHECK_START, STILL_CONFIGURED, ActionContext, ActionResult, Agent
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr_agents.binding import Await, Refuse, towards_bound
 from hamgr_agents.observation import (
     Due,

@@ -24,7 +24,7 @@ class Bounds(NamedTuple):
 
     @classmethod
     def read(cls, data: Mapping[str, Any]) -> Bounds | None:
-        """Return the bounds in an event's data. An event of version 0.6 has none."""
+        """Return the bounds in an event's data. None if it has no valid ones."""
         match data.get("outage"):
             case {"since": float() | int() as since, "since_by": str(by), "until": None} if 0 <= since < LAST_TIME:
                 return cls(since, by)

@@ -22,9 +22,8 @@ class DataVerdict(StrEnum):
 
     @classmethod
     def read(cls, up: Event) -> DataVerdict:
-        """Versions up to 0.5 stored only `proved`. A missing or unknown verdict proves nothing."""
-        stored = up.data.get("verdict", cls.STOPPED if up.data.get("proved") is True else None)
-        return cls.parse(stored)
+        """A missing or unknown verdict proves nothing."""
+        return cls.parse(up.data.get("verdict"))
 
     @classmethod
     def parse(cls, stored: object) -> DataVerdict:

@@ -29,18 +29,13 @@ class Event:
 
     @property
     def reason(self) -> str:
-        """The cause of a transition, or an agent's words on an operation. Versions up to 0.2 stored only the text."""
-        return str(self.data.get("reason", self.text.partition(": ")[2]))
+        """The cause of a transition, or an agent's words on an operation."""
+        return str(self.data.get("reason", ""))
 
     @property
     def is_reconfiguration(self) -> bool:
-        """Whether this transition follows a new cluster file. Versions up to 0.2 stored only the text."""
-        return bool(self.data.get("reconfigured", "the configuration has changed" in self.text))
-
-    @property
-    def legacy_ended_sessions(self) -> str:
-        """The sessions that a demotion ended under a leader of version 0.2, which stored only the text."""
-        return self.text.partition("ended sessions: ")[2]
+        """Whether this transition follows a new cluster file."""
+        return bool(self.data.get("reconfigured"))
 
     def to_value(self) -> dict[str, Any]:
         """As JSON's values, without what is empty."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from hamgr.api.events import WORKLOAD_UP, Event
-from hamgr.api.incidents import ends_promoted, interrupts
+from hamgr.api.story import ends_promoted, interrupts
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from hamgr.api.bounds import find_last_service
 from hamgr.api.events import Event
 from hamgr.api.incident import Outage, seconds, text_of
 from hamgr.api.status import FenceStatus
@@ -20,7 +21,7 @@ from hamgr.api.story import (
     list_names,
     read_decision,
 )
-from hamgr.api.workload_outages import find_last_service, list_workload_outages
+from hamgr.api.workload_outages import list_workload_outages
 
 _DEGRADED = (190, 191)  # exit codes of a monitor: the resource still serves
 

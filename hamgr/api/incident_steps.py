@@ -10,7 +10,6 @@ from hamgr.api.incident import seconds
 from hamgr.api.status import CLIENTS, DISK, FenceStatus, some_of
 from hamgr.api.story import STOPS, Decision, Noted, Story, is_observed_outage, read_decision
 
-_PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
 _KINDS_OF_PHASES = {"waiting": "waiting", "fencing": "fence", "moving the disk": "disk", "starting": "starting"}
 
 
@@ -94,8 +93,7 @@ def _kind_of(noted: Noted) -> str:
         return "not stopped" if noted.task in STOPS else "not started" if noted.task == "start" else "failed"
     if noted.task in STOPS:
         return "stopped"
-    agent = str(noted.event.data.get("agent", "")).rpartition(":")[2]
-    purpose = str(noted.event.data.get("purpose") or _PURPOSES_IN_OLD_EVENTS.get(agent))
+    purpose = str(noted.event.data.get("purpose"))
     return purpose if purpose in (DISK, CLIENTS) else "application"
 
 

@@ -7,9 +7,7 @@ from itertools import takewhile
 from math import inf
 
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
-from hamgr.api.incident import Incident, Outage, Step
-from hamgr.api.incident import seconds as seconds
-from hamgr.api.incident import text_of as text_of
+from hamgr.api.incident import Incident, Outage, Step, seconds, text_of
 from hamgr.api.incident_data import describe_data, doubt_overlapped_data
 from hamgr.api.incident_outages import list_outages
 from hamgr.api.incident_resets import add_resets, add_sessions
@@ -17,11 +15,16 @@ from hamgr.api.incident_steps import Happened, list_steps
 from hamgr.api.promotion_verdict import Numbered
 from hamgr.api.resets import CONNECTIONS_RESET, SESSIONS_ENDED
 from hamgr.api.status import FenceStatus
-from hamgr.api.story import AFTERMATH_S, Noted, Story, is_drill, is_fault, is_observed_outage, is_order, read_time
-from hamgr.api.story import Decision as Decision
-from hamgr.api.story import ends_promoted as ends_promoted
-from hamgr.api.story import interrupts as interrupts
-from hamgr.api.story import stops as stops
+from hamgr.api.story import (
+    AFTERMATH_S,
+    Noted,
+    Story,
+    is_drill,
+    is_fault,
+    is_observed_outage,
+    is_order,
+    read_time,
+)
 
 _REST_S = 15.0  # on an idle cluster, a longer gap between events begins a new story
 _LEADERSHIP = ("leader", "handing_over")  # on an idle cluster, these begin a new story
@@ -36,7 +39,7 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     """Return all recorded incidents, oldest first. events: with their numbers, in order."""
     events = list(events)
     readings = [(number, event) for number, event in events if event.code == "old_primary_read"]  # may come days later
-    stories = _stories(events, fences)
+    stories = group_stories(events, fences)
     overlaps = [event for _, event in events if event.code == TWO_SERVERS]
     told = ((story, _told(story, first, readings)) for story in stories if (first := story.first) is not None)
     resets = [event for _, event in events if event.code == CONNECTIONS_RESET]
@@ -47,7 +50,8 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     return add_sessions(found, (event for _, event in events if event.code == SESSIONS_ENDED))
 
 
-def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> list[Story]:
+def group_stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> list[Story]:
+    """Split the log into the parts that each make at most one incident."""
     stories: list[Story] = []
     last = float("-inf")
     busy = False

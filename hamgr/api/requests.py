@@ -13,7 +13,7 @@ from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from hamgr.api.exits import Exit
 from hamgr.api.status import CRITICAL, Finding
-from hamgr.api.wire import ADDED, from_value
+from hamgr.api.wire import from_value
 
 VERSION = 1
 """Rises when a request's meaning changes, or when leaving a new field out would do something else than was asked."""
@@ -347,7 +347,7 @@ class CheckResult:
 
     name: str
     findings: tuple[Finding, ...]
-    skipped: str = field(default="", metadata=ADDED)
+    skipped: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -372,8 +372,8 @@ class Diagnosis:
     """The result of each check of `hamgr doctor`."""
 
     checks: tuple[CheckResult, ...]
-    servers: tuple[SingleServer, ...] = field(default=(), metadata=ADDED)
-    candidates: tuple[Candidate, ...] = field(default=(), metadata=ADDED)
+    servers: tuple[SingleServer, ...] = ()
+    candidates: tuple[Candidate, ...] = ()
 
     @property
     def findings(self) -> list[Finding]:
@@ -392,7 +392,7 @@ class Diagnose(Request[Diagnosis]):
     only_asks = True
     answer = Diagnosis
     text: str = ""
-    with_candidates: bool = field(default=False, metadata=ADDED)  # also judge each unprotected workload
+    with_candidates: bool = False  # also judge each unprotected workload
 
 
 @dataclass(frozen=True, slots=True)
@@ -684,7 +684,7 @@ class Restart(Request[Done]):
     kind = "restart"
     answer = Done
     resource: str
-    anyway: bool = field(default=False, metadata=ADDED)
+    anyway: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -310,9 +310,6 @@ def verdict(findings: Iterable[Finding]) -> int:
     return max((2 if finding.severity == CRITICAL else 1 for finding in findings), default=0)
 
 
-BLOCKS_FAILOVER = frozenset(name for name, code in codes.CODES.items() if code.answer == codes.NO)
-"""Codes of findings whose resource, node or cluster could not fail over."""
-
 VERDICTS = ("OK", "WARN", "CRIT", "UNKNOWN")  # in words
 UNKNOWN = VERDICTS.index("UNKNOWN")
 

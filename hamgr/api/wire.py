@@ -10,14 +10,10 @@ from hamgr.cib.typed import parse_value
 
 T = TypeVar("T")
 
-ADDED = {"added": True}
-"""Metadata of a field that released leaders would refuse: it is sent only if it differs from its default."""
-
 
 def to_value(document: Any) -> dict[str, Any]:
     """A dataclass as JSON's values, with all that its parts are made of."""
-    values = ((item, getattr(document, item.name)) for item in fields(document))
-    return {item.name: _plain(value) for item, value in values if item.metadata != ADDED or value != item.default}
+    return {item.name: _plain(getattr(document, item.name)) for item in fields(document)}
 
 
 def from_value(cls: type[T], value: object, *, strict: bool) -> T:

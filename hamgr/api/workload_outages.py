@@ -6,16 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from hamgr.api.bounds import Bounds
-from hamgr.api.bounds import find_last_service as find_last_service
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Outage, seconds, text_of
-from hamgr.api.old_outages import measure_old_outage
 
 _ATTACHER_WAITS = ("attacher_lost", "attacher_lease_released", "attacher_took_over")
 
 
 @dataclass(slots=True)
-class _Logged:
+class LoggedOutage:
     """The events of one outage, and the loss of its node."""
 
     events: list[Event]
@@ -30,15 +28,15 @@ def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
     """A protected workload is down until its next server answers."""
     attachers = [event for event in events if event.code in _ATTACHER_WAITS]
     waits = [event for event in events if event.code == "node_awaited"]
-    for logged in _group_events(events):
+    for logged in group_outages(events):
         own_waits = [each for each in waits if each.node == logged.events[0].node]
         yield _charge_attacher(_describe(logged, own_waits), attachers)
 
 
-def _group_events(events: Iterable[Event]) -> list[_Logged]:
-    outages: list[_Logged] = []
+def group_outages(events: Iterable[Event]) -> list[LoggedOutage]:
+    outages: list[LoggedOutage] = []
     losses: dict[str, Event] = {}  # of the nodes that are down at this point
-    latest: dict[tuple[str, object], _Logged] = {}  # by workload and source
+    latest: dict[tuple[str, object], LoggedOutage] = {}  # by workload and source
     for event in events:
         if event.code == "node" and event.level == "warning":
             losses[event.node] = event
@@ -48,19 +46,19 @@ def _group_events(events: Iterable[Event]) -> list[_Logged]:
         elif event.code == "node":
             losses.pop(event.node, None)
         elif event.code == WORKLOAD_DOWN:
-            outages.append(_Logged([event], losses.get(event.node)))
+            outages.append(LoggedOutage([event], losses.get(event.node)))
             latest[event.resource, event.node] = outages[-1]
         elif event.code in WORKLOAD_EVENTS and (known := latest.get((event.resource, event.data.get("source")))):
             known.events.append(event)
     return outages
 
 
-def _describe(logged: _Logged, waits: Sequence[Event]) -> Outage:
+def _describe(logged: LoggedOutage, waits: Sequence[Event]) -> Outage:
     """waits: each time that hamgr began to wait for the outage's node, because it had fallen silent."""
     down = logged.events[0]
     up = logged.up
     last = up or logged.events[-1]
-    bounds = Bounds.read(last.data) or measure_old_outage(logged.events, logged.loss, waits)
+    bounds = Bounds.read(last.data) or _measure_by_times(down, up)
     spent = _list_spent(down, last, bounds.since, waits)
     outage = Outage(down.resource, text_of(bounds.since), bounds.since_by, spent=spent)
     if up is None:
@@ -71,6 +69,12 @@ def _describe(logged: _Logged, waits: Sequence[Event]) -> Outage:
     took_s = round(until - bounds.since, 3)
     spent = _cut_spent(spent, seconds(up.at) - until)
     return replace(outage, until=text_of(until), took_s=took_s, served=bounds.is_upper_bound, spent=spent)
+
+
+def _measure_by_times(down: Event, up: Event | None) -> Bounds:
+    """For events whose bounds are unreadable."""
+    since = seconds(down.at)
+    return Bounds(since, f"it was found down on {down.node}", max(seconds(up.at), since) if up else None)
 
 
 def _list_spent(down: Event, last: Event, since: float, waits: Iterable[Event]) -> dict[str, float]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 import click
 
 from hamgr.api.codes import NO, YES
@@ -12,7 +10,6 @@ from hamgr.api.status import StatusDoc
 from hamgr.api.verdict import Verdicts, judge
 from hamgr.cli.change import difference
 from hamgr.cli.connection import target
-from hamgr.cli.doctor import render_diagnosis
 from hamgr.cli.exits import CommandError
 from hamgr.cli.handover import (
     handover_options,
@@ -21,13 +18,10 @@ from hamgr.cli.handover import (
 )
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
-from hamgr.cli.store_leader import as_leader
+from hamgr.cli.render.diagnosis import render_diagnosis
 from hamgr.resources.adoption import adopting
-from hamgr.resources.adoption.handover import Handover
-from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.steps import rehearse_phases
 from hamgr.resources.adoption.workload import Workload
-from hamgr.store.store import Store
 
 
 def _describe(adoption: adopting.Adoption, workload: Workload) -> str:
@@ -62,40 +56,6 @@ def _report_verdict(status: StatusDoc, ids: set[str], workload: Workload) -> Non
     click.echo(f"{workload} serves on {nodes[0]}{answer}. To undo: hamgr release {workload}")
 
 
-class Adoption:
-    """The stages of the command. Raises AdoptionError, CommandError, KubeError, StoreError."""
-
-    read = adopting.Adoption.read
-
-    def __init__(
-        self, store: Store | Leader, handover: Handover, agent: str, login: Mapping[str, str] | None = None
-    ) -> None:
-        self._leader, self._handover = as_leader(store), handover
-        self._planned = self.read(self._leader, handover, agent, login)
-        self.is_new = self._planned.is_new
-
-    def check(self) -> None:
-        diagnosis = self._planned.diagnose()
-        click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
-        self._planned.check(diagnosis)
-
-    def check_changes(self, *, only_prints: bool = False) -> None:
-        rehearse_phases(self._planned.list_phases(), self._handover, self._leader, only_prints=only_prints)
-
-    def render_for_git(self) -> str:
-        return render_steps(self._planned.list_phases()) + ("" if self.is_new else self._planned.after.text)
-
-    def describe(self) -> str:
-        return _describe(self._planned, self._handover.workload)
-
-    def run(self) -> None:
-        self._planned.run()
-
-    def await_protection(self) -> None:
-        self._planned.await_parked_pod()
-        _report_verdict(self._leader.read_status(), self._planned.ids, self._handover.workload)
-
-
 @click.command()
 @click.argument("workload", metavar="KIND/NAME")
 @click.option("--agent", type=click.Choice(["mariadb", "pod"]), help="[default: mariadb for MariaDB and MySQL images]")
@@ -106,15 +66,20 @@ def adopt(
 ) -> int:
     """Let hamgr run a Deployment or StatefulSet of one replica, such as deployment/mariadb. It restarts once."""
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
-        adoption = Adoption(leader, handover, agent or "")
-        adoption.check()
-        adoption.check_changes(only_prints=dry_run)
+        adoption = adopting.Adoption.read(leader, handover, agent or "")
+        diagnosis = adoption.diagnose()
+        click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
+        adoption.check(diagnosis)
+        rehearse_phases(adoption.list_phases(), handover, leader, only_prints=dry_run)
         if dry_run:
-            click.echo(adoption.render_for_git(), nl=False)
+            click.echo(
+                render_steps(adoption.list_phases()) + ("" if adoption.is_new else adoption.after.text), nl=False
+            )
             return Exit.OK
-        click.echo(adoption.describe())
+        click.echo(_describe(adoption, handover.workload))
         confirm(f"Adopt {handover.workload}?", yes)
         interrupt_on_termination()
         adoption.run()
-        adoption.await_protection()
+        adoption.await_parked_pod()
+        _report_verdict(leader.read_status(), adoption.ids, handover.workload)
     return Exit.OK

@@ -19,13 +19,12 @@ from hamgr.cli.absence import Absence, find_pod_problems, open_preview, open_run
 from hamgr.cli.cluster_file import read_cluster_file
 from hamgr.cli.connection import Target, open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.helm_values import describe_missing_values, fetch_values, format_namespaces
+from hamgr.cli.helm_values import describe_missing_values, fetch_values
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
-from hamgr.cli.render.diagnosis import render_candidates, render_verdicts
-from hamgr.cli.render.diagnosis import render_diagnosis as render_diagnosis
+from hamgr.cli.render.diagnosis import render_candidates, render_diagnosis, render_verdicts
 from hamgr.cli.render.short_doctor import (
     count_checks,
     is_correctable,
@@ -38,18 +37,11 @@ from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
 from hamgr.doctor.own_pods import NO_NODE
-from hamgr.store.requests import RequestRefused
-from hamgr.store.store import Store
 
 DIAGNOSIS_S = 90.0
 BY_CALLER = "next pods, with your rights"
 _FAILED = "Something cannot fail over, or only after a wait: see FAIL above."
 _NOTHING_PROTECTED = "No workload is protected, so nothing fails over yet."
-_OLD_LEADER = CheckResult(
-    "failover of unprotected workloads",
-    (),
-    "the leader is older than this command, and also passes checks that had nothing to check",
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,16 +79,6 @@ def _grade(finding: Finding, *, is_reason: bool = False) -> Finding:
     )
 
 
-def _ask_leader(store: Store, text: str) -> Diagnosis:
-    try:
-        return ask_through(store, Diagnose(text, with_candidates=True), DIAGNOSIS_S)
-    except RequestRefused as error:
-        if error.exit_code != Exit.CONFIG:
-            raise
-    diagnosis = ask_through(store, Diagnose(text), DIAGNOSIS_S)  # an older leader refuses the new field
-    return replace(diagnosis, checks=(*diagnosis.checks, _OLD_LEADER))
-
-
 def _add_state(candidate: Candidate, status: StatusDoc) -> Candidate:
     """Add what stops every failover from its nodes now, such as maintenance."""
     general = (each for each in status.found if not each.resource and each.node in ("", *candidate.nodes))
@@ -108,7 +90,7 @@ def _examine_with_leader(where: Target, file: Path | None) -> _Report:
     """Raises Absence."""
     text = read_cluster_file(file)[1] if file else ""
     with closing(open_running_store(where, open_store)) as store:
-        diagnosis = _ask_leader(store, text)
+        diagnosis = ask_through(store, Diagnose(text, with_candidates=True), DIAGNOSIS_S)
         status = StatusDoc("") if file else fetch_checked(store)
     candidates = tuple(_add_state(each, status) for each in diagnosis.candidates)
     if own := rehearse_as_caller(where, diagnosis.findings):
@@ -227,12 +209,6 @@ def _warn_of_context(where: Target) -> Iterator[str]:
 @click.option(
     "--values", "only_values", is_flag=True, help="Print only the Helm values for this cluster, and exit with 0."
 )
-@click.option(
-    "--namespaces-with",
-    metavar="NAMES",
-    hidden=True,
-    help="Print only the installed `namespaces` and these, for Helm's --set.",
-)
 @full_option()
 @output_option()
 @click.pass_context
@@ -241,7 +217,6 @@ def doctor(
     file: Path | None,
     output: str,
     only_values: bool = False,
-    namespaces_with: str | None = None,
     *,
     full: bool = False,
 ) -> int:
@@ -251,11 +226,8 @@ def doctor(
     hamgr is installed, and the exit code is then 105.
     """
     where = target(ctx) or Target()
-    if bool(file) + only_values + (namespaces_with is not None) > 1:
-        raise click.UsageError("--file, --values and --namespaces-with cannot be combined: choose one", ctx)
-    if namespaces_with is not None:
-        click.echo(format_namespaces(where, namespaces_with))
-        return Exit.OK
+    if file and only_values:
+        raise click.UsageError("--file and --values cannot be combined: choose one", ctx)
     try:
         report = _examine_with_leader(where, file)
     except Absence as absence:

@@ -10,7 +10,6 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, CheckDrain, Standby
-from hamgr.api.status import StatusDoc
 from hamgr.cib.model import Primitive
 from hamgr.cli.completion import NODE
 from hamgr.cli.connection import open_store, target
@@ -23,8 +22,8 @@ from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.waiting import USUAL_S, until_rest
 from hamgr.cluster.tree import whole_of
 from hamgr.resources.planner.preview import Foresight
-from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
+from hamgr.store.upgrade import parse_status
 
 _PAUSE_S = 1.0
 
@@ -114,17 +113,13 @@ def _await_departure(store: Store, node: str, timeout_s: float) -> tuple[list[st
 
 
 def _check_starts(store: Store, node: str) -> tuple[str, ...]:
-    try:
-        return ask_through(store, CheckDrain(node)).obstacles if store.get("leader") else ()
-    except RequestRefused as error:  # by an older leader
-        click.echo(f"note: the starts were not checked: {error}", err=True)
-        return ()
+    return ask_through(store, CheckDrain(node)).obstacles if store.get("leader") else ()
 
 
 def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
     entry = store.get("status")
     try:
-        found = () if entry is None else StatusDoc.from_value(entry.value).found
+        found = () if entry is None else parse_status(entry.value).found
     except ValueError:  # the leader refuses the order all the same
         return ()
     return tuple(finding.text for finding in found if (finding.code, finding.node) == ("foreign-user", node))

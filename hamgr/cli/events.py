@@ -11,7 +11,7 @@ import click
 
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
-from hamgr.api.incidents import seconds
+from hamgr.api.incident import seconds
 from hamgr.api.names import FENCING_ID
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.name_check import is_in_given_namespace, parts_of, published, require_node, require_resource
@@ -19,8 +19,9 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event, render_events
 from hamgr.cli.screen import fitted
-from hamgr.store.eventlog import EVENTS, read_events
+from hamgr.store.eventlog import EVENTS, load_events
 from hamgr.store.store import Store
+from hamgr.store.upgrade import parse_event
 from hamgr.store.values import Change
 
 _EVER = float("-inf")
@@ -99,7 +100,7 @@ def events(
                 if wanted.includes(event):
                     click.echo(_line(event, output))
             return Exit.OK
-        found = [event for _, value in read_events(store) if wanted.includes(event := Event.from_value(value))]
+        found = [event for _, event in load_events(store) if wanted.includes(event)]
         if not found:
             _explain_nothing(store, node, resource)
         _show(found if last is None else found[-last:] if last else [], output)
@@ -143,12 +144,12 @@ def _follow(store: Store, last: int | None) -> Iterator[Event]:
     def on_change(changes: Sequence[Change], _revision: int) -> None:
         for change in changes:
             if change.entry is not None:
-                inbox.put(Event.from_value(change.value))
+                inbox.put(parse_event(change.value))
 
     watch = store.watch(snapshot, on_change)
     try:
         for value in past if last is None else past[-last:] if last else ():
-            yield Event.from_value(value)
+            yield parse_event(value)
         while True:
             yield inbox.get()
     finally:

@@ -9,26 +9,20 @@ from typing import Any, TypeVar
 
 import click
 
-from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
-from hamgr.cli.printed_steps import render_patches as render_patches
 from hamgr.cli.store_leader import StoreLeader
-from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
-from hamgr.resources.adoption import handover
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store.errors import RequestTimeout, StoreUnavailable
-from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
-UNDO_S = handover.UNDO_S  # for programs written for 0.4.0, like render_patches
 
 
 def report(line: str) -> None:
@@ -90,10 +84,3 @@ def connect_to_kubernetes(where: Target) -> Iterator[Kube]:
             yield kube
     except AdoptionError as error:
         raise CommandError(str(error)) from None
-
-
-def read_configuration(store: Store) -> tuple[Revision | None, str, ClusterFile]:
-    """For programs written for 0.4.0."""
-    revision = current(store)
-    text = StoreLeader(store).read_text(revision)
-    return revision, text, read_valid(text, "the cluster file")

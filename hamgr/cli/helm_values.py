@@ -14,7 +14,7 @@ from hamgr.api.requests import Candidate
 from hamgr.cli.connection import Target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
-from hamgr.doctor.values import add_namespaces, suggest_values
+from hamgr.doctor.values import suggest_values
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import Install, find_install, read_values
 
@@ -59,15 +59,6 @@ def _lacks(installed: Mapping[str, Any], key: str, suggested: object) -> bool:
     if isinstance(suggested, list):
         return not set(suggested) <= set(map(str, installed.get(key) or ()))
     return bool(suggested) and not installed.get(key)
-
-
-def format_namespaces(where: Target, more: str) -> str:
-    """Return the argument of Helm's --set that adds comma-separated namespaces to the list. Raises CommandError."""
-    if not re.fullmatch(r"[a-z0-9-]+(,[a-z0-9-]+)*", more):
-        raise CommandError(f"{more!r} is not a list of namespaces, such as shop,billing", Exit.USAGE)
-    with open_as_user(where) as kube:
-        names = add_namespaces(read_values(kube, _require_install(kube)), more.split(","))
-    return f"namespaces={{{','.join(names)}}}"
 
 
 def _require_install(kube: Kube) -> Install:

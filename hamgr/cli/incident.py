@@ -8,10 +8,9 @@ from dataclasses import asdict
 import click
 
 from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
-from hamgr.api.events import Event
 from hamgr.api.exits import Exit
-from hamgr.api.incident import Incident
-from hamgr.api.incidents import incidents, seconds
+from hamgr.api.incident import Incident, seconds
+from hamgr.api.incidents import incidents
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.status import StatusDoc
 from hamgr.cli.connection import open_store, target
@@ -25,8 +24,9 @@ from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch
 from hamgr.fencing.fencer.history import FENCES, records_of
 from hamgr.fencing.fencer.status_view import as_status
-from hamgr.store.eventlog import read_events
+from hamgr.store.eventlog import load_events
 from hamgr.store.store import Store
+from hamgr.store.upgrade import drop_quoted_commands
 
 
 @click.command()
@@ -61,7 +61,7 @@ def incident(
         found = read_incidents(store)
         doc = _read_status(store)
         logged_since = None if since is None else _find_start_of_log(store)
-        pages = read_pages(store.read(DOWNTIMES).values) if id is None else []
+        pages = read_pages(drop_quoted_commands(store.read(DOWNTIMES).values)) if id is None else []
     finally:
         store.close()
     is_short = wants_short_form(doc, full=full)
@@ -98,7 +98,7 @@ def incident(
 
 def read_incidents(store: Store) -> tuple[Incident, ...]:
     """All that is on record, oldest first. Raises StoreUnavailable."""
-    events = [(number, Event.from_value(value)) for number, value in read_events(store)]
+    events = load_events(store)
     return incidents(events, [as_status(record) for record in records_of(store.read(FENCES))])
 
 
@@ -112,8 +112,8 @@ def _read_status(store: Store) -> StatusDoc:
 
 def _find_start_of_log(store: Store) -> str | None:
     """Return the time of the oldest event, if the log has dropped earlier ones. Raises StoreUnavailable."""
-    for number, value in read_events(store):
-        return Event.from_value(value).at if number > 1 else None
+    for number, event in load_events(store):
+        return event.at if number > 1 else None
     return None
 
 

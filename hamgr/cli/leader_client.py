@@ -20,7 +20,6 @@ from hamgr.store.store import Store
 
 TIMEOUT_S = 20.0
 _MAY_BE_DONE = "It may have been carried out: see `hamgr events` and `hamgr status`"
-_IGNORED_BY_FIRST_RELEASE = {"once": "--once", "everything": "`hamgr refresh`"}
 
 
 def ask(target: Target, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
@@ -65,7 +64,6 @@ def follow(store: Store, request: Request[A], timeout_s: float, on_told: Callabl
 
 
 def _ask(store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None] | None) -> A:
-    _refuse_if_ignored(store, request)
     requests = Requests(store)
     ticket = requests.submit(request.kind, to_value(request), ttl_s=round(timeout_s) + 10)
     try:
@@ -82,15 +80,6 @@ def _ask(store: Store, request: Request[A], timeout_s: float, on_told: Callable[
         return request.read_answer(answer)
     except NotUnderstood as error:
         raise CommandError(str(error), error.code) from None
-
-
-def _refuse_if_ignored(store: Store, request: Request[A]) -> None:
-    """The first release skips request fields that it does not know. Later leaders refuse such a request."""
-    options = [option for name, option in _IGNORED_BY_FIRST_RELEASE.items() if getattr(request, name, False)]
-    status = store.get("status") if options else None
-    if status and isinstance(status.value, dict) and "revision" not in status.value:  # all later leaders write that
-        text = f"the leader's hamgrd is too old for {options[0]}: upgrade all nodes first. Nothing was changed"
-        raise CommandError(text, Exit.CONFIG)
 
 
 def _given_up(requests: Requests, ticket: RequestHandle) -> str:

@@ -16,6 +16,7 @@ from hamgr.cli.connection import find_own_namespace, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import POD_WORDS, given_namespace
 from hamgr.store.store import Store
+from hamgr.store.upgrade import parse_status
 
 _OWN_NAMESPACE = "hamgr.own_namespace"
 
@@ -116,7 +117,7 @@ def published(store: Store) -> StatusDoc:
     """The leader's last word; an empty document where there is none that can be read."""
     entry = store.get("status")
     try:
-        return StatusDoc.from_value(entry.value) if entry is not None else StatusDoc("")
+        return parse_status(entry.value) if entry is not None else StatusDoc("")
     except ValueError:
         return StatusDoc("")
 

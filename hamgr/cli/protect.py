@@ -56,7 +56,6 @@ from hamgr.protect.workloads.replacement import FAILOVER_LOSES, describe_failove
 from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload, parse_reference
 from hamgr.resources.adoption.workload import Patch
 from hamgr.store.errors import StoreError
-from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -187,8 +186,7 @@ def _tell_leader(where: Target, name: str) -> bool:
     """Announce the end of a protection. Return False if no leader has heard it."""
     with suppress(CommandError, StoreError), closing(open_store(where)) as store:
         if store.get("leader") is not None:
-            with suppress(RequestRefused):  # by an older leader, which does not warn of a lost label
-                ask_through(store, Unprotect(name))
+            ask_through(store, Unprotect(name))
             return True
     return False
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import click
@@ -20,7 +20,7 @@ from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.published import PublishedStore
 from hamgr.cli.release_namespace import plan_deleted_namespaces, release_namespace
-from hamgr.cli.store_leader import StoreLeader, as_leader
+from hamgr.cli.store_leader import StoreLeader
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.pod_specs import Source, source_of
@@ -35,9 +35,8 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.workloads import is_adopted
-from hamgr.resources.adoption import releasing, shared_steps
+from hamgr.resources.adoption import releasing
 from hamgr.resources.adoption.handover import Handover
-from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.offline import OfflineRelease, find_lent_workloads, list_running, sketch_from_pods
 from hamgr.resources.adoption.resources import find_application, list_claims_in_file
 from hamgr.resources.adoption.steps import WriteFile, list_steps, rehearse_phases
@@ -235,23 +234,3 @@ def release(
         if everything and (store is None or namespace):
             _require_nothing_left(kube, namespace, cluster)
     return Exit.OK
-
-
-class Release(releasing.Release):
-    """For programs written for 0.4.0."""
-
-    def __init__(self, store: Store | Leader, handover: Handover) -> None:
-        super().__init__(as_leader(store), handover)
-        self.patches = list(filter(None, map(handover.workload.restore_service, self._services)))
-
-    def check(self) -> None:
-        super().check()
-        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
-
-    def describe(self) -> str:
-        return _describe(self, self._handover)
-
-
-def find_unstopped(store: Store, workload: Workload, more_claims: Iterable[str] = ()) -> str:
-    """For programs written for 0.4.0."""
-    return shared_steps.find_unstopped(StoreLeader(store), workload, tuple(more_claims))

@@ -21,17 +21,13 @@ from hamgr.cli.leader_client import confirm
 from hamgr.cli.post_render import explain_helm_route
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.render.zones import explain_zone_losses
-from hamgr.cli.store_leader import as_leader
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import STATEFUL_SET, name_of
 from hamgr.kube.workloads import is_adopted
 from hamgr.resources.adoption import replicating
-from hamgr.resources.adoption.handover import Handover
-from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.replicating import Wishes
 from hamgr.resources.adoption.steps import Create, list_steps, rehearse_phases
 from hamgr.resources.adoption.workload import AdoptionError, Workload
-from hamgr.store.store import Store
 
 _COST = """\
 What a pair costs:
@@ -134,28 +130,3 @@ def replicate(
         replication.run()
         click.echo("\n".join([*_summarize(replication, leader.read_status(), found), *reminder]))
     return Exit.OK
-
-
-class Replication(replicating.Replication):
-    """For programs written for 0.4.0."""
-
-    def __init__(self, store: Store | Leader, handover: Handover, wishes: Wishes) -> None:
-        super().__init__(as_leader(store), handover, wishes)
-
-    def check(self) -> None:
-        super().check()
-        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
-
-    def check_server(self) -> list[str]:
-        for warning in (warnings := super().check_server()):
-            warn(warning)
-        return warnings
-
-    def render_for_git(self) -> str:
-        return render_steps(self.list_phases())
-
-    def describe(self) -> str:
-        return _describe(self, self._workload)
-
-    def summarize(self) -> Iterator[str]:
-        return _summarize(self, self._leader.read_status(), self._workload)

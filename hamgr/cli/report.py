@@ -23,9 +23,9 @@ from typing import Any
 import click
 
 from hamgr import __version__
-from hamgr.api.events import Event
 from hamgr.api.exits import Exit
-from hamgr.api.incidents import incidents, seconds
+from hamgr.api.incident import seconds
+from hamgr.api.incidents import incidents
 from hamgr.api.requests import ListSnapshots
 from hamgr.api.status import complete
 from hamgr.cib.fence_parameters import is_secret
@@ -55,7 +55,7 @@ from hamgr.resources.planner.published import ACTIVITY
 from hamgr.resources.planner.redaction import redact_snapshot
 from hamgr.resources.planner.snapshot import Snapshot
 from hamgr.store.errors import StoreError
-from hamgr.store.eventlog import EVENTS, read_events
+from hamgr.store.eventlog import EVENTS, load_events
 from hamgr.store.membership import MEMBERS
 from hamgr.store.recent_logs import ask_for_logs
 from hamgr.store.requests import REQUESTS, RESPONSES
@@ -261,7 +261,7 @@ def _status(store: Store, _since: float, made: Report) -> None:
 
 
 def _events(store: Store, since: float, made: Report) -> None:
-    numbered = [(number, Event.from_value(value)) for number, value in read_events(store)]
+    numbered = load_events(store)
     fences = [as_status(record, all_proofs=True) for record in records_of(store.read(FENCES))]
     found = [one for one in incidents(numbered, fences) if seconds(one.ended) >= since]
     doc = published(store)

@@ -19,6 +19,7 @@ from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.store.glance import glance
+from hamgr.store.upgrade import parse_status
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -80,7 +81,7 @@ def written(doc: StatusDoc, *, led: bool, full: bool) -> str:
 
 def read_status(value: Any, cluster: str, alarms: Iterable[str]) -> StatusDoc:
     """The leader's document with what it cannot know itself. Raises ValueError."""
-    doc = StatusDoc.from_value(value)
+    doc = parse_status(value)
     doc = doc if doc.cluster else replace(doc, cluster=cluster)
     return doc.with_findings((*of_etcd(alarms), *of_age(doc, datetime.now(UTC)), *doc.found))
 

@@ -25,10 +25,9 @@ from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.state import SETS
 from hamgr.doctor.lenders import MANAGERS_CHECK
-from hamgr.resources.adoption.leader import ClusterText, Leader
+from hamgr.resources.adoption.leader import ClusterText
 from hamgr.store import revisions
 from hamgr.store.membership import MEMBERS, members_of
-from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
 
 
@@ -83,12 +82,7 @@ class StoreLeader:
         return entry.value if isinstance(entry.value, dict) else {}
 
     def forget_set(self, server: str) -> None:
-        try:
-            self.ask(ForgetSet(server))
-        except RequestRefused as error:
-            if error.exit_code != Exit.CONFIG:
-                raise
-            self.store.transact(deletes=(SETS + server,))  # hamgrd 0.4.0 does not know the request
+        self.ask(ForgetSet(server))
 
     def find_holder(self, namespace: str, names: Collection[str]) -> str:
         held = {(namespace, name) for name in names}
@@ -110,8 +104,3 @@ class StoreLeader:
 
     def switch_over(self, order: Switchover) -> None:
         switch(self.store, order, TEXT)
-
-
-def as_leader(store: Store | Leader) -> Leader:
-    """Programs written for 0.4.0 pass the store itself."""
-    return StoreLeader(store) if isinstance(store, Store) else store

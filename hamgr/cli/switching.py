@@ -20,7 +20,7 @@ from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
 from hamgr.resources.executor.ended_sessions import EndedSessions
 from hamgr.resources.executor.sets import ENDED_SESSIONS, is_in_step
-from hamgr.store.eventlog import read_events
+from hamgr.store.eventlog import load_events
 from hamgr.store.store import Store
 
 _LOOK_S = 0.1
@@ -74,7 +74,7 @@ def _check(store: Store, order: Switchover) -> str:
     except CommandError as error:
         if error.code != Exit.CONFIG:
             raise
-        return ""  # an older leader has no such check; a constraint refuses the switchover itself as well
+        return ""  # a constraint refuses the switchover itself as well
 
 
 def ended_sessions(store: Store, order: Switched, since: float) -> str:
@@ -88,7 +88,7 @@ def ended_sessions(store: Store, order: Switched, since: float) -> str:
 def _list_ended_sessions(event: Event) -> str:
     if "ended_sessions" in event.data:
         return str(EndedSessions.from_json(event.data["ended_sessions"]))
-    return event.legacy_ended_sessions
+    return ""
 
 
 def new_trouble(before: StatusDoc, now: StatusDoc, order: Switched) -> str:
@@ -151,8 +151,7 @@ def _running(doc: StatusDoc) -> set[str]:
 
 def _events(store: Store, since: float) -> list[tuple[float, Event]]:
     found = []
-    for _, value in read_events(store):
-        event = Event.from_value(value)
+    for _, event in load_events(store):
         try:
             at = datetime.fromisoformat(event.at).timestamp()
         except ValueError:

@@ -17,17 +17,13 @@ from hamgr.cli.handover import (
 )
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
-from hamgr.cli.store_leader import as_leader
 from hamgr.cli.use_disk import start_on_disk
 from hamgr.doctor.lenders import find_manager
 from hamgr.resources.adoption import unreplicating
-from hamgr.resources.adoption.handover import Handover
-from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
 from hamgr.resources.adoption.steps import rehearse_phases
 from hamgr.resources.adoption.unrecorded_pair import choose_unrecorded_disk
 from hamgr.resources.adoption.workload import AdoptionError, Workload
-from hamgr.store.store import Store
 
 
 def _explain_mode(mode: str) -> str:
@@ -96,21 +92,3 @@ def unreplicate(
         planned.run()
         report("\n".join(_summarize(planned, found)))
     return Exit.OK
-
-
-class Unreplication(unreplicating.Unreplication):
-    """For programs written for 0.4.0."""
-
-    def __init__(self, store: Store | Leader, handover: Handover, keep: int) -> None:
-        super().__init__(as_leader(store), handover, keep)
-
-    def check(self) -> None:
-        super().check()
-        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
-
-    def describe(self) -> str:
-        return _describe(self, self._workload)
-
-    def run(self) -> None:
-        super().run()
-        report("\n".join(_summarize(self, self._workload)))

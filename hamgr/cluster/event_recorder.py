@@ -13,6 +13,7 @@ from hamgr.api.events import WORKLOAD_EVENTS, Event
 from hamgr.cluster.state import WriteQueue
 from hamgr.masking import READ
 from hamgr.store.eventlog import EventLog
+from hamgr.store.upgrade import parse_events
 
 _MOST_WAITS = 200
 
@@ -28,7 +29,7 @@ class EventRecorder:
         self._events = events
         self._now = now
         self._held: list[Event] | None = None  # of a transition that is tried again; None: there is none
-        kept = [] if events is None else list(map(Event.from_value, events.take_over()))
+        kept = [] if events is None else parse_events(events.take_over())
         self._before = {event.text for event in kept if event.level == "warning"}
         self.workload_events = [event for event in kept if event.code in WORKLOAD_EVENTS]
         self.inherited = kept

@@ -9,7 +9,7 @@ from hamgr.cib import history
 from hamgr.cib.model import NodeState
 from hamgr.cib.transition import GraphAction
 from hamgr.cluster.membership import UP, MembershipState
-from hamgr.cluster.node_rules import NodeRule, read_bars
+from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Overrides
 
 
@@ -22,12 +22,6 @@ class Records:
     attributes: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     overrides: Overrides = field(default_factory=Overrides)
     rules: tuple[NodeRule, ...] = ()
-    bars: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # only in snapshots of version 0.2
-
-    def __post_init__(self) -> None:
-        if self.bars:
-            object.__setattr__(self, "rules", (*read_bars(self.bars), *self.rules))
-            object.__setattr__(self, "bars", {})
 
     def state(self, node: str) -> NodeState:
         return self.states.get(node) or NodeState(node)

@@ -34,7 +34,7 @@ class ControllerSettings:
     workers: int = 32
     namespace: str = "hamgr-system"
     config_map: str = ""
-    recheck_s: float = 0.0  # an upper limit for cluster-recheck-interval; 0: none
+
     power_fence: Mapping[str, str] | None = None  # the parameters of its agent; None: it is off
     account: str = ""  # hamgrd's ServiceAccount, as NAME/UID
     status_refresh_s: float = REFRESH_S

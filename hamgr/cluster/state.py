@@ -32,7 +32,7 @@ from hamgr.cluster.stored_map import StoredMap
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER
-from hamgr.store.upgrade import list_state_changes
+from hamgr.store.upgrade import list_state_changes, read_standing
 from hamgr.store.values import Json, Snapshot, encode
 
 STATE = "state/"
@@ -196,9 +196,7 @@ class ClusterState:
 
     def _load_node(self, node: str, value: Mapping[str, Any]) -> None:
         cluster_state = checked(history.from_json({**value, "name": node}))
-        membership, fence = MembershipState(value.get("standing", MembershipState.UNSEEN)), value.get("fence")
-        if membership is MembershipState.UNSEEN and value.get("offline") is True:
-            membership = MembershipState.OFFLINE
+        membership, fence = MembershipState(read_standing(value)), value.get("fence")
         configured = _texts(value.get("configured") or {})
         if not (fence is None or isinstance(fence, str)):
             raise ValueError("its fence is not a string")
@@ -411,9 +409,6 @@ class ClusterState:
             "standing": str(self.membership(node)),
             "fence": self._settled_fence.setdefault(node, ""),
         }
-        if self.membership(node) is MembershipState.OFFLINE:
-            # Earlier releases discard a record with an unknown standing, and would then fence the node.
-            beside |= {"standing": str(MembershipState.UNSEEN), "offline": True}
         if unfenced := self.unfenced(node):
             beside["unfenced"] = unfenced
         self._journal.put(NODES + node, {**plain, **beside, "configured": dict(self.configured(node))})

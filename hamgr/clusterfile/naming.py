@@ -1,4 +1,4 @@
-"""Adds the key `cluster` to a file that leaves it out, because an earlier hamgrd cannot read a stored file without."""
+"""Adds the key `cluster` to a file that leaves it out, so that the stored copy names its cluster."""
 
 from __future__ import annotations
 

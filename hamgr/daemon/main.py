@@ -27,7 +27,6 @@ from hamgr.daemon.settings import (
     SettingsError,
     changed_for_restart,
     kube_config,
-    list_deprecations,
     load_settings,
     store_config,
 )
@@ -51,8 +50,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         settings = load_settings(options.config)
         bound_of(settings)
-        for warning in list_deprecations(settings):
-            print(f"hamgrd: warning: {warning}", file=sys.stderr)
         if options.check:
             _look_at_files(settings, options.config.parent)
             print(f"{options.config}: valid (cluster {settings.cluster}, node {settings.node})")

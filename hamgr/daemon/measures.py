@@ -10,7 +10,7 @@ from prometheus_client import CollectorRegistry, Counter, Histogram, disable_cre
 
 from hamgr.api.events import Event
 from hamgr.api.failovers import Failovers
-from hamgr.api.incidents import seconds
+from hamgr.api.incident import seconds
 from hamgr.fencing.fencer.level_table import LEVELS
 
 _QUICK = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)

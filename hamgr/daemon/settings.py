@@ -151,8 +151,6 @@ class TimesSection(DaemonSection):
     """Grace period before a silent node counts as lost, if its primary still sends to a replica."""
     status_refresh: WholeSeconds = "10s"
     """The leader rewrites an unchanged status this often. It counts as old 15 s later."""
-    recheck: Duration | None = None
-    """Deprecated: set `cluster-recheck-interval` in the cluster file. The shorter of the two applies."""
 
 
 def _mode(value: object) -> object:
@@ -367,13 +365,6 @@ def load_settings(path: Path) -> Settings:
         raise SettingsError(f"{path} is not UTF-8 text") from None
     except ConfigError as error:
         raise SettingsError(str(error)) from None
-
-
-def list_deprecations(settings: Settings) -> list[str]:
-    """Return a warning for each deprecated setting in use."""
-    if settings.times.recheck is None:
-        return []
-    return ["times.recheck is deprecated: set the option cluster-recheck-interval in the cluster file instead"]
 
 
 def store_config(settings: Settings, base: Path) -> StoreConfig:

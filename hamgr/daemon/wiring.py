@@ -451,7 +451,6 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
         join_wait_s=seconds(times.join_wait),
         api_stale_s=seconds(times.api_stale),
         witness_s=seconds(times.witness),
-        recheck_s=0.0 if times.recheck is None else seconds(times.recheck),
         workers=settings.workers,
         account=find_account(settings),
         status_refresh_s=seconds(times.status_refresh),

@@ -12,7 +12,6 @@ from functools import partial
 from math import inf
 
 from hamgr.api.status import Finding, some_of
-from hamgr.doctor.etcd_places import CHART_ENDPOINT as CHART_ENDPOINT
 from hamgr.doctor.etcd_places import place_member
 from hamgr.kube.cache import Cache
 from hamgr.store.certificates import (
@@ -34,14 +33,8 @@ _VERSIONS_A_DAY = 8640  # of the status, at least
 _AUTO_COMPACTION = "Start its members with --auto-compaction-retention=1h"
 
 
-def locate_member(endpoint: str, cache: Cache) -> str | None:
-    """Return the node on which a member runs: "" if that is unknown, None if its pod is not ready."""
-    place = place_member(endpoint, cache)
-    return place.node if place.is_ready else None
-
-
 def find_member_node(endpoint: str, cache: Cache) -> str:
-    """As `locate_member`, also for a pod that is not ready."""
+    """Return the node on which a member runs, also for a pod that is not ready."""
     return place_member(endpoint, cache).node
 
 

@@ -20,12 +20,13 @@ from hamgr.execd.policy import find_refusal
 from hamgr.execd.process import Launcher, TimedOut
 from hamgr.execd.reload import choose_reload, list_restart_params
 from hamgr.execd.unmount import await_release
-from hamgr.masking import MASK, is_secret_name
+from hamgr.masking import is_secret_name
 from hamgr.nodes.executor_protocol import DESCRIBING_TASKS, Call, Reply
 from hamgr.resources.executor.agent import CHECK_START
 from hamgr.resources.executor.metadata import Metadata
 from hamgr.resources.local.catalog import Catalog, NoMetadata
 from hamgr.resources.local.validation import check_parameters
+from hamgr.secret_forms import MASK
 
 _BASIC_TASKS = ("start", "stop", "monitor", CHECK_START)
 _OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from", "reload-agent")

@@ -6,30 +6,29 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Generic, TypeVar
 
 import structlog
 
 from hamgr.fencing.fencer.devices.health import DeviceHealth
 
 EVERY_S = 180.0
-Result = TypeVar("Result", DeviceHealth, str)
-"""The result of a device's test. A monitor written for 0.4.0 returns only the error's text."""
 
 log = structlog.get_logger(__name__)
 
 
-class DeviceWatch(Generic[Result]):
+class DeviceWatch:
     """Monitors the registered devices of one configuration. `look` is for the control thread."""
 
-    def __init__(self, monitor: Callable[[], dict[str, Result]], clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self, monitor: Callable[[], dict[str, DeviceHealth]], clock: Callable[[], float] = time.monotonic
+    ) -> None:
         """`monitor`: tests each device; it blocks."""
-        self._monitor: Callable[[], dict[str, Result]] = monitor
+        self._monitor: Callable[[], dict[str, DeviceHealth]] = monitor
         self._clock = clock
         self._lock = threading.Lock()
         self._asked_at = float("-inf")
         self._running = False
-        self._found: dict[str, Result] = {}
+        self._found: dict[str, DeviceHealth] = {}
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="fence devices")
 
     def look(self) -> None:
@@ -40,16 +39,16 @@ class DeviceWatch(Generic[Result]):
             self._asked_at, self._running = self._clock(), True
         self._pool.submit(self._ask)
 
-    def found(self) -> dict[str, Result]:
+    def found(self) -> dict[str, DeviceHealth]:
         """The last test of each device."""
         with self._lock:
             return dict(self._found)
 
-    def note(self, name: str, health: Result) -> None:
+    def note(self, name: str, health: DeviceHealth) -> None:
         """Store a device's test result, and log a change. Thread-safe."""
         with self._lock:
             before, self._found[name] = self._found.get(name), health
-        if (text := _explain_trouble(health)) == _explain_trouble(before or ""):
+        if (text := health.explain_trouble()) == (before.explain_trouble() if before else ""):
             return
         if text:
             log.error("fence_device_failed", device=name, error=text)
@@ -68,7 +67,3 @@ class DeviceWatch(Generic[Result]):
             log.exception("fence_devices_not_monitored")
         with self._lock:
             self._running = False
-
-
-def _explain_trouble(result: DeviceHealth | str) -> str:
-    return result if isinstance(result, str) else result.explain_trouble()

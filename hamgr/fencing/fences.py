@@ -124,7 +124,7 @@ class Fences:
         self._config = FencingConfig()
         self._nodes: tuple[str, ...] = ()
         self._unusable: list[str] = []
-        self._device_watch: DeviceWatch[DeviceHealth] | None = None
+        self._device_watch: DeviceWatch | None = None
         self._changed: dict[str, float] = {}
         self._pending_resume = [record for record in self._records.values() if record.outcome is Outcome.PENDING]
 

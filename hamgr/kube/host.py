@@ -71,8 +71,7 @@ class HostView:
         """Read `to_json`'s answer. Raises ValueError."""
         try:
             disks = {str(pv): DiskView(**entry) for pv, entry in value["disks"].items()}
-            unseen = value.get("unseen", "")  # an older hamgrd does not say
-            return checked(cls(value["kubelet"], disks, tuple(value["leftovers"]), value["blind"], unseen))
+            return checked(cls(value["kubelet"], disks, tuple(value["leftovers"]), value["blind"], value["unseen"]))
         except (TypeError, AttributeError, KeyError) as error:
             raise ValueError(f"not a host's entry: {error}") from None
 

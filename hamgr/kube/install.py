@@ -39,10 +39,6 @@ class Install(NamedTuple):
     namespace: str
     release: str = ""
 
-    def format_upgrade(self, options: str) -> str:
-        """Return a command that works in hamgr's source directory."""
-        return f"helm upgrade {self.release or DEFAULT_RELEASE} config/chart -n {self.namespace} {options}"
-
 
 def find_install(kube: Kube) -> Install | None:
     """Read hamgrd's ClusterRoleBinding, which no tenant can forge and which an uninstall removes. Raises KubeError."""

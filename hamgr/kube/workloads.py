@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from hamgr.kube.objects import ADOPTED_GATE as ADOPTED_GATE
 from hamgr.kube.objects import (
+    ADOPTED_GATE,
     DEPLOYMENT,
     PVC,
     STATEFUL_SET,

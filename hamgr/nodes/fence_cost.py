@@ -56,13 +56,6 @@ def choose_patience(
     return _compute_patience(fencing, min((each.move_ms for each in moving), default=0))
 
 
-def choose_wait_s(
-    fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes], protected: Collection[DiskTimes] = ()
-) -> float:
-    """Return the wait for this node."""
-    return choose_patience(fencing, state, disks, protected).total_wait_s
-
-
 def describe_slow_storage(fencing: Fencing, disks: Collection[DiskTimes]) -> Iterator[str]:
     """Yield a sentence for each slow driver."""
     for times in sorted({each for each in disks if each.move_ms >= _SLOW_MS}, key=str):

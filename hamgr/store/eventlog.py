@@ -6,9 +6,11 @@ import re
 import threading
 from collections.abc import Iterable
 
+from hamgr.api.events import Event
 from hamgr.store.leadership import Leadership
 from hamgr.store.retention import choose_evictions
 from hamgr.store.store import Store
+from hamgr.store.upgrade import parse_events
 from hamgr.store.values import Json
 
 EVENTS = "events/"
@@ -80,6 +82,12 @@ def read_events(store: Store) -> list[tuple[int, Json]]:
     entries = store.read(EVENTS).entries
     numbered = [(number, entry.value) for key, entry in entries.items() if (number := _number(key))]
     return sorted(numbered, key=lambda item: item[0])
+
+
+def load_events(store: Store) -> list[tuple[int, Event]]:
+    """As `read_events`, but parsed and in today's form."""
+    stored = dict(read_events(store))
+    return list(zip(stored, parse_events(stored.values()), strict=True))
 
 
 def name_next_event(keys: Iterable[str]) -> str:

@@ -65,7 +65,7 @@ class Store:
     """How often the store was found to be another one, or at an earlier revision: a backup was restored."""
 
     def __new__(cls, *_arguments: object, **_options: object) -> Self:
-        """Released programs call `Store(config)`. The import is late, because only etcd needs gRPC."""
+        """Choose the back end. Its import is late, because only etcd needs gRPC."""
         chosen: type[Self] = import_module("hamgr.store.etcd_store").EtcdStore if cls is Store else cls
         return super().__new__(chosen)
 

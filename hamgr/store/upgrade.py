@@ -6,28 +6,140 @@ function here recognizes an old record by its shape, and leaves today's records 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from copy import deepcopy
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from itertools import groupby
 from typing import Any
 
-from hamgr.api.bounds import Bounds
+from hamgr.api.bounds import NOTICE_S, Bounds, find_last_service
 from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.downtimes import PAGE_LINES, Downtime, Page, name_page, read_pages
 from hamgr.api.events import WORKLOAD_EVENTS, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds
-from hamgr.api.incidents import incidents
+from hamgr.api.incidents import group_stories, incidents
 from hamgr.api.published import DOWNTIMES
+from hamgr.api.status import CLIENTS, DISK, StatusDoc
+from hamgr.api.workload_outages import group_outages
+from hamgr.secret_forms import drop_commands
 from hamgr.store.values import Json
 
 _OUTAGES = "state/outages/"
 _LEDGERS = "state/ledgers/"
 OLD_SERVERS = "state/servers/"
 
+_PURPOSES = {"volume": DISK, "service": CLIENTS}  # by agent
 _SHORTEST_FULL_LOG = 200  # events, in the light profile
 _DAMAGED = (KeyError, TypeError, ValueError, AttributeError)  # raised for a record that somebody has edited
+
+
+# --- quoted commands -----------------------------------------------------------------------------------------------
+
+
+def drop_quoted_commands(value: Any) -> Any:
+    """Versions up to 0.7 stored a kubelet's messages whole. They can quote a probe's command with a password."""
+    if isinstance(value, Mapping):
+        return {key: drop_quoted_commands(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [drop_quoted_commands(each) for each in value]
+    return drop_commands(value) if isinstance(value, str) else value
+
+
+def parse_status(value: Json) -> StatusDoc:
+    """Return the stored status. Raises ValueError."""
+    return StatusDoc.from_value(drop_quoted_commands(value))
+
+
+# --- events --------------------------------------------------------------------------------------------------------
+
+
+def parse_event(value: Json) -> Event:
+    """Return one stored event. Only `parse_events` can add the bounds of an outage."""
+    event = Event.from_value(drop_quoted_commands(value))
+    data = dict(event.data)
+    # Versions up to 0.2 stored these only in the text.
+    has_reason = event.code in ("transition", WORKLOAD_STEP) or data.get("task") == "promote"
+    if has_reason and (reason := event.text.partition(": ")[2]):
+        data.setdefault("reason", reason)
+    if event.code == "transition":
+        data.setdefault("reconfigured", "the configuration has changed" in event.text)
+    # Version 0.1 stored an operation's agent, but not its purpose.
+    if event.code == "operation" and (purpose := _PURPOSES.get(str(data.get("agent", "")).rpartition(":")[2])):
+        data.setdefault("purpose", purpose)
+    # Versions up to 0.5 stored `proved` in place of a verdict.
+    if event.code == WORKLOAD_UP and data.get("proved") is True:
+        data.setdefault("verdict", str(DataVerdict.STOPPED))
+    return replace(event, data=data)
+
+
+def parse_events(values: Iterable[Json]) -> list[Event]:
+    """Return the events of a whole log, oldest first."""
+    events = list(map(parse_event, values))
+    if all(Bounds.read(event.data) for event in events if event.code in WORKLOAD_EVENTS):
+        return events
+    # Versions up to 0.6 stored no bounds. They follow from the other events of the same incident.
+    bounds: dict[int, Bounds] = {}  # by the identity of the outage's last event
+    with suppress(*_DAMAGED):
+        for story in group_stories(enumerate(events), ()):
+            for logged in group_outages(noted.event for noted in story.noted):
+                last = logged.up or logged.events[-1]
+                waits = [each.event for each in story.of("node_awaited") if each.event.node == logged.events[0].node]
+                bounds[id(last)] = Bounds.read(last.data) or _measure_old_outage(logged.events, logged.loss, waits)
+    return [
+        replace(event, data={**event.data, "outage": bounds[id(event)].to_value()}) if id(event) in bounds else event
+        for event in events
+    ]
+
+
+def _measure_old_outage(own: Sequence[Event], loss: Event | None, waits: Sequence[Event]) -> Bounds:
+    """own: the outage's events. loss: of its node. waits: each time that this node fell silent."""
+    down = own[0]
+    up = next((each for each in own if each.code == WORKLOAD_UP), None)
+    since, by, is_bound = _find_start(down, loss)
+    if up is None:
+        return Bounds(since, by)
+    may_have_died_before = loss is not None and find_last_service(loss) is None
+    is_bound = is_bound and not may_have_died_before and _is_upper_bound(own, up, since, () if loss else waits)
+    if loss and not is_bound:
+        since, by = _find_certain_start(down, loss, waits)
+
+    if "until" in up.data:
+        until = up.data["until"]
+    elif "seen_down_at" in up.data and not is_bound:
+        until = up.data["seen_down_at"]
+    else:  # the failed connections to a pod that is Ready again may be hamgr's alone
+        until = max(up.data.get("unanswered_since", seconds(up.at)), seconds(down.at))
+    return Bounds(since, by, max(until, since), is_bound)
+
+
+def _is_upper_bound(own: Sequence[Event], up: Event, since: float, recovered_waits: Iterable[Event]) -> bool:
+    """Return whether an outage whose start is a bound can be called "at most" so long. up: its end."""
+    may_have_hung_before = any(each.data.get("unasked") for each in own[1:])
+    was_silent_before = any(
+        -NOTICE_S <= since - seconds(each.at) <= each.data.get("wait_s", 0) for each in recovered_waits
+    )
+    may_be_ready_before_it_serves = not up.data.get("probed", True)
+    has_ended_unseen = "until" in up.data  # the pod may have been Ready on a node that was cut off
+    return not (may_have_hung_before or was_silent_before or may_be_ready_before_it_serves or has_ended_unseen)
+
+
+def _find_certain_start(down: Event, loss: Event, waits: Iterable[Event]) -> tuple[float, str]:
+    """Return the start of an outage that lasted "or more". Without heartbeats, a node's last sign is long before."""
+    since, by, _ = _find_start(down, loss)
+    silent_at = min([seconds(loss.at), *(at for each in waits if (at := seconds(each.at)) > since)])
+    if silent_at - since <= NOTICE_S:
+        return since, by
+    return min(_find_start(down, None)[:2], (silent_at, f"{loss.node} was found silent"))
+
+
+def _find_start(down: Event, loss: Event | None) -> tuple[float, str, bool]:
+    """Return the earliest sign of the outage, what it was, and whether the outage cannot have begun before it."""
+    signs = [(seconds(down.at), f"it was found down on {down.node}", False)]
+    if loss and (sign := find_last_service(loss)):
+        signs.append(sign)
+    if since := down.data.get("since"):
+        signs.append((since, str(down.data.get("since_by")), bool(down.data.get("bound"))))
+    return min(signs)
 
 
 # --- the leader's state --------------------------------------------------------------------------------------------
@@ -36,7 +148,7 @@ _DAMAGED = (KeyError, TypeError, ValueError, AttributeError)  # raised for a rec
 def list_state_changes(stored: Mapping[str, Json], events: Sequence[Event], now: float) -> dict[str, Json | None]:
     """Return the writes that bring the keys below `state/` up to date. None deletes a key."""
     state = {
-        key: deepcopy(value)
+        key: drop_quoted_commands(value)  # a deep copy
         for key, value in stored.items()
         if key.startswith((_OUTAGES, _LEDGERS, OLD_SERVERS, DOWNTIMES))
     }
@@ -46,6 +158,12 @@ def list_state_changes(stored: Mapping[str, Json], events: Sequence[Event], now:
     with suppress(*_DAMAGED):
         _add_downtimes(state, events, now)
     return {key: state.get(key) for key in sorted(keys_before | set(state)) if state.get(key) != stored.get(key)}
+
+
+def read_standing(node: Mapping[str, Any]) -> Any:
+    """Return the standing in a node's record. Versions up to 0.7 stored "offline" as "unseen" with a flag."""
+    standing = node.get("standing", "unseen")
+    return "offline" if standing == "unseen" and node.get("offline") is True else standing
 
 
 def _convert_servers(state: dict[str, Json]) -> None:

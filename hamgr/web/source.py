@@ -15,7 +15,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.report import mask_for
 from hamgr.fencing.fencer.history import FENCES, records_of
 from hamgr.fencing.fencer.status_view import as_status
-from hamgr.store.eventlog import read_events
+from hamgr.store.eventlog import load_events
 from hamgr.store.revisions import Revision, history
 from hamgr.store.store import Store
 
@@ -58,6 +58,6 @@ class Source:
 
     def record(self) -> Record:
         """All that is on record of the past."""
-        events = [(number, Event.from_value(value)) for number, value in read_events(self._store)]
+        events = load_events(self._store)
         fences = [as_status(record) for record in records_of(self._store.read(FENCES))]
         return Record(tuple(event for _, event in events), incidents(events, fences))

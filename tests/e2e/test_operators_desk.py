@@ -10,7 +10,8 @@ import pytest
 import yaml
 from fixtures.live_cluster import CLUSTER
 
-from hamgr.api.incidents import _REST_S, seconds
+from hamgr.api.incident import seconds
+from hamgr.api.incidents import _REST_S
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 

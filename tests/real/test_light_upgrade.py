@@ -1,8 +1,10 @@
-"""`helm upgrade` of the last three releases' light profile, while a protected database and a pair serve."""
+"""`helm upgrade` of a release's light profile, while a protected database and a pair serve."""
 
 import pytest
+from fixtures.manual import find_block
 from fixtures.real_cluster import SYSTEM
 from fixtures.released_cluster import ReleasedCluster, list_missing_fields, read_json_fields
+from fixtures.releases import LAST_RELEASE
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.real.tools import CHECKOUT
 
@@ -10,12 +12,12 @@ from hamgr import __version__
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import node_of
 
-pytestmark = [pytest.mark.long(reason="installs three releases and crashes nodes"), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long(reason="installs a release and crashes nodes"), pytest.mark.timeout(1200)]
 
 
-@pytest.fixture(params=["cfd6f970", "04ad3852", "f2f09dcc"])
-def cluster(request, tmp_path):
-    with ReleasedCluster(request.param, tmp_path).serving() as made:
+@pytest.fixture
+def cluster(release, tmp_path):
+    with ReleasedCluster(release, tmp_path).serving() as made:
         yield made
 
 
@@ -33,6 +35,20 @@ def read_what_stays(cluster):
     }
 
 
+@pytest.mark.parametrize("release", ["f2f09dcc"])
+def test_an_older_release_is_upgraded_with_all_daemons_restarted_together(cluster):
+    before = read_what_stays(cluster)
+    with cluster.writing_rows("db"), cluster.writing_rows("pair"):
+        cluster.kubectl(*find_block(CHECKOUT / "docs/reference/upgrade.md", "kubectl delete").split()[1:])
+        options = "--reset-then-reuse-values", "--set=image.repository=hamgr"
+        cluster.helm("upgrade", SYSTEM, "hamgr", str(CHECKOUT / "config/chart"), *options)
+        cluster.kubectl("rollout", "status", SYSTEM, "deployment/hamgr")
+        cluster.until(lambda: list_versions(cluster) == {__version__})
+        cluster.await_whole(1)
+    assert read_what_stays(cluster) == before
+
+
+@pytest.mark.parametrize("release", [LAST_RELEASE])
 def test_a_protected_database_and_a_pair_serve_throughout_the_upgrade_and_fail_over_afterwards(cluster):
     assert __version__ not in list_versions(cluster)
     before, fields = read_what_stays(cluster), read_json_fields(cluster.run_old_plugin)

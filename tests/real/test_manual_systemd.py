@@ -10,38 +10,13 @@ from itertools import pairwise
 import pytest
 from fixtures.manual import ROOT, SHOULD_WRITE, find_block, list_commands
 from fixtures.systemd_container import require_container
-from fixtures.systemd_nodes import BOOT_ID, NODES, SystemdNodes
-from hamgr_sandbox.demo.scenario import CREATE
+from fixtures.systemd_manual import PAGE, await_replica, executed, follow, install_pair
+from fixtures.systemd_nodes import NODES, SystemdNodes
 
 pytestmark = [pytest.mark.long(reason="boots three nodes with systemd"), pytest.mark.timeout(900)]
 
-PAGE, README = ROOT / "docs/modes/systemd.md", ROOT / "README.md"
+README = ROOT / "README.md"
 README_SESSION = re.compile(r"(?s)(?<=```console\n)\$ hamgr status\n.*?(?=```)")
-START = "systemctl enable --now hamgrd"
-CHANGES = {
-    "apt-get update && apt-get install -y": "dpkg --status >/dev/null",
-    " python3-venv": "",
-    "python3 -m venv /opt/hamgr && /opt/hamgr/bin/pip install .": "",
-    START: f"echo 'boot-id-file: {BOOT_ID}' >> /etc/hamgr/hamgrd.yaml\n{START}",
-    "subjectAltName=": "subjectAltName=DNS:etcd-n1,DNS:etcd-n2,DNS:etcd-n3,",
-    "sed s/sandbox-disk/CLASS/": "sed s/ClusterIP/LoadBalancer/",
-    "MYSQL_PWD=$(openssl rand -hex 16)": "MYSQL_PWD=change-me",
-}
-executed = set()
-
-
-def follow(cluster, words, nodes=NODES[:1]):
-    """Run the page's block with these words on each of the nodes, and return the first one's output."""
-    block = find_block(PAGE, words)
-    executed.add(block)
-    outputs = []
-    for node in nodes:
-        script = block.replace("me=10.0.0.1", f"me={cluster.addresses[node]}")
-        changes = CHANGES | {f"10.0.0.{name[1]}": address for name, address in cluster.addresses.items()}
-        for written, typed in changes.items():
-            script = script.replace(written, typed)
-        outputs.append(cluster.run(node, script))
-    return outputs[0]
 
 
 @pytest.fixture(scope="module")
@@ -50,24 +25,10 @@ def cluster(tmp_path_factory):
     made = SystemdNodes(tmp_path_factory.mktemp("systemd"))
     try:
         made.boot()
-        follow(made, "mkdir pki")
-        follow(made, "subjectAltName")
-        follow(made, "dpkg-divert", NODES)
-        follow(made, "/etc/default/etcd", NODES)
-        for node in NODES:
-            made.await_unit(node, "etcd")
-        follow(made, "hamgr setup", NODES)
-        follow(made, "replicated-pair.yaml")
-        with made.connect() as connection, connection.cursor() as cursor:
-            for statement in CREATE:
-                cursor.execute(statement)
+        install_pair(made)
         yield made
     finally:
         made.down()
-
-
-def await_replica(cluster, node="n1"):
-    cluster.run(node, "until hamgr list instances | grep 'in sync'; do sleep 1; done; hamgr wait")
 
 
 def name_members_by_host_names(cluster):

@@ -1,4 +1,4 @@
-"""`helm upgrade` of a release's profile etcd, while a protected database serves."""
+"""`helm upgrade` of the last release's profile etcd, while a protected database serves."""
 
 import json
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
-from fixtures.releases import install_release, list_json_fields
+from fixtures.releases import LAST_RELEASE, install_release, list_json_fields
 from hamgr_sandbox.real.tools import CHECKOUT
 
 from hamgr import __version__
@@ -15,13 +15,12 @@ from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-RELEASE = "afa47005"
 QUERIES = ("status", "why deployment/db", "list", "fence history")
 
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
-    monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release(RELEASE, tmp_path)))
+    monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release(LAST_RELEASE, tmp_path)))
     made, source = ProtectedCluster(tmp_path / "sandbox"), tmp_path / "source"
     values = f"--values={source}/sandbox/chart-values.yaml", "--set=etcd.size=1Gi,image.repository=hamgr-old"
     try:

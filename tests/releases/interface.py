@@ -1,7 +1,6 @@
 """Prints the interface of the importable hamgr, one item a line. It also runs under earlier releases."""
 
 import contextlib
-import importlib
 import inspect
 import io
 import re
@@ -15,23 +14,6 @@ from hamgr.cli import group
 from hamgr.cli import main as cli
 from hamgr.daemon import main as daemon
 from hamgr.daemon.settings import Settings
-
-AGENT_API = {
-    "hamgr.resources.executor.agent": ("ActionContext", "ActionResult", "ActionTimeout", "Agent"),
-    "hamgr.resources.executor.metadata": ("Action", "Capabilities", "Metadata", "Parameter"),
-    "hamgr.cib.ocf": ("Ocf",),
-    "hamgr.resources.executor.sets": (
-        "PROMOTED",
-        "READS",
-        "STATE",
-        "UNPROMOTED",
-        "Peer",
-        "SharedRecord",
-        "promotion_score",
-    ),
-    "hamgr.kube.gateway": ("Kube",),
-    "hamgr.kube.objects": ("NODE", "POD", "labels_of", "name_of"),
-}
 
 
 def list_commands(command, path):
@@ -67,30 +49,12 @@ def list_metrics():
         yield from (f"metric {name}" for name in re.findall(r'"(hamgr_\w+)"', file.read_text()))
 
 
-def list_python(value, path):
-    yield f"python {path}"
-    if inspect.isfunction(value):
-        for position, one in enumerate(inspect.signature(value).parameters.values()):
-            yield f"python {path}({one.name})"
-            if one.kind is one.POSITIONAL_OR_KEYWORD:
-                yield f"python {path}({one.name} at {position})"
-    elif inspect.isclass(value):
-        for name, member in vars(value).items():
-            if name == "__init__" or not name.startswith("_"):
-                yield from list_python(getattr(member, "__func__", member), f"{path}.{name}")
-
-
 def list_interface():
     yield from list_commands(group.hamgr, "hamgr")
     yield from list_flags_in_help(cli.main, "hamgr simulate")
     yield from list_flags_in_help(daemon.main, "hamgrd")
     yield from list_settings(Settings)
     yield from list_metrics()
-    for module, names in AGENT_API.items():
-        if (Path(cli.__file__).parents[2] / f"{module.replace('.', '/')}.py").exists():
-            members = vars(importlib.import_module(module))
-            for name in members.keys() & names:
-                yield from list_python(members[name], f"{module}.{name}")
 
 
 if __name__ == "__main__":

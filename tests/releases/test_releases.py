@@ -1,13 +1,12 @@
 """What earlier releases offered and stored still works. record.py writes the folders beside this file."""
 
 import json
-import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-from fixtures.releases import list_json_fields
+from fixtures.releases import LAST_RELEASE, list_json_fields
 
 from hamgr.api.status import StatusDoc
 from hamgr.cli.live import read_live
@@ -15,6 +14,8 @@ from hamgr.cli.main import main as hamgr
 from hamgr.cluster.state import recorded
 from hamgr.daemon.metrics import cluster_metrics
 from hamgr.fencing.fencer.history import records_of
+from hamgr.resources.planner import codec
+from hamgr.resources.planner.snapshot import Activity
 from hamgr.store.config import StoreConfig
 from hamgr.store.format import CURRENT_FORMAT
 from hamgr.store.store import Store
@@ -22,8 +23,7 @@ from hamgr.store.store import Store
 HERE = Path(__file__).parent
 RELEASES = sorted(path.parent.name for path in HERE.glob("*/etcd.json"))
 FIRST = "36192f0"
-# Where the releases contradict each other, 06257755 counts: `number` is a property, and late arguments have moved.
-CHANGED_BETWEEN_RELEASES = re.compile(r"ActionContext\.number\(|(ActionContext|Parameter)\.__init__.* at (8|9|1\d)\)")
+REMOVED = {"flag hamgr doctor --namespaces-with", "setting times.recheck"}  # the changelog has their upgrade steps
 # A group's member is now explained by the group's scores. Its own steps remain in the answer about the group.
 MOVED = {"why mariadb": "why database"}
 
@@ -48,12 +48,11 @@ def run_python(*arguments):
     return subprocess.run([sys.executable, *arguments], capture_output=True, text=True, check=False, timeout=100)
 
 
-def test_verbs_flags_settings_metrics_and_the_agent_api_remain(release):
+def test_the_verbs_flags_settings_and_metrics_of_the_last_release_remain():
     today = run_python(HERE / "interface.py").stdout.splitlines()
-    promised = (HERE / release / "interface.txt").read_text().splitlines()
-    assert {line.split()[0] for line in promised} == {"verb", "flag", "setting", "metric", "python"}
-    missing = [line for line in promised if line not in today]
-    assert [line for line in missing if not (release == FIRST and CHANGED_BETWEEN_RELEASES.search(line))] == []
+    promised = (HERE / LAST_RELEASE / "interface.txt").read_text().splitlines()
+    assert {line.split()[0] for line in promised} == {"verb", "flag", "setting", "metric"}
+    assert set(promised) - set(today) == REMOVED
 
 
 def test_commands_print_the_released_json_fields(release, store, capfd):
@@ -75,6 +74,17 @@ def test_the_store_opens_whole_and_nothing_is_restarted(store, capfd):
     assert ("standby" in listed, "ban" in listed) == (True, True)
 
 
+@pytest.mark.parametrize("release", [each for each in RELEASES if each not in (FIRST, "06257755")])
+def test_the_activity_of_a_released_leader_loads(release):
+    stored = json.loads((HERE / release / "etcd.json").read_text())
+    assert "mariadb" in codec.unpack(stored["activity"]["packed"], Activity).checked_agents
+
+
+def test_an_unknown_field_of_the_activity_may_hold_an_unknown_class():
+    activity = Activity(forced=frozenset({"db"}))
+    assert codec.decode(codec.encode(activity) | {"later": {"$type": "later.Class"}}, Activity) == activity
+
+
 def test_the_fence_history_is_counted_by_outcome(store):
     metrics = {metric.name: metric for metric in cluster_metrics(StatusDoc.from_value(store.get("status").value))}
     assert {sample.labels["outcome"]: sample.value for sample in metrics["hamgr_fences"].samples}["succeeded"] == 1
@@ -87,23 +97,30 @@ def test_a_crash_before_the_upgrade_is_not_reported_as_harmless(release, store, 
 
 
 @pytest.mark.parametrize("release", [FIRST])
-def test_a_command_refuses_what_its_leader_would_ignore(store, capfd):
-    assert hamgr(["ban", "database", "n2", "--once"]) == 78
-    assert "too old for --once" in capfd.readouterr().err
-    assert not store.read("requests/").values
-
-
-@pytest.mark.parametrize("release", [FIRST])
-def test_old_settings_are_accepted_and_a_newer_store_is_refused(store, tmp_path):
-    settings = {"cluster": "sandbox", "node": "n9", "times": {"recheck": "30s"}, "kubernetes": {"enabled": False}}
+def test_a_newer_store_is_refused(store, tmp_path):
+    settings = {"cluster": "sandbox", "node": "n9", "kubernetes": {"enabled": False}}
     file = tmp_path / "hamgrd.yaml"
     file.write_text(json.dumps(settings | {"etcd": {"endpoints": store.config.endpoints}}))
-    checked = run_python("-m", "hamgr.daemon.main", "--config", file, "--check")
-    assert checked.returncode == 0
-    assert "cluster-recheck-interval" in checked.stdout + checked.stderr
-
     store.transact(puts={"format": {"version": CURRENT_FORMAT + 1}})
     before = store.read().values
     refused = run_python("-m", "hamgr.daemon.main", "--config", file)
-    assert (refused.returncode, "upgrade hamgr on this node" in refused.stderr) == (78, True)
+    assert (refused.returncode, "upgrade hamgr on this node" in refused.stderr) == (78, True), refused.stderr
     assert store.read().values == before
+
+
+@pytest.mark.parametrize("release", ["f2f09dcc"])
+@pytest.mark.parametrize("command", ["status --full", "events", "incident --last", "fence history"])
+def test_a_stored_command_of_a_probe_is_not_shown(store, capfd, command):
+    quoted = 'Liveness probe failed: command timed out: "mysql -phunter2" timed out after 1s'
+    for key, value in store.read().values.items():
+        if key.startswith("events/"):
+            store.transact(puts={key: value | {"text": f"{value['text']}; {quoted}"}})
+        elif key.startswith("fences/"):
+            store.transact(puts={key: value | {"reason": {"code": "scheduler", "data": {"why": quoted}}}})
+    finding = {"code": "workload-down", "text": quoted, "severity": "critical"}
+    store.transact(puts={"status": store.get("status").value | {"findings": [finding]}})
+    for output in ("text", "json"):
+        hamgr([*command.split(), "--output", output])
+        shown = capfd.readouterr().out
+        assert "hunter2" not in shown
+    assert "command timed out after 1s" in shown

@@ -102,13 +102,6 @@ def choose_container(spec: Obj, data: PurePosixPath, port: int, named: str) -> O
     return best
 
 
-def judge_server(session: Session, data: str, log: str) -> ActionResult:
-    """For programs written for 0.4.0."""
-    if why := why_unsupported(str(session.one("SELECT @@version"))):
-        return ActionResult(Ocf.ERR_GENERIC, why)
-    return judge_settings(session, data, {"log_bin": log})
-
-
 def judge_settings(session: Session, data: str, params: Mapping[str, str]) -> ActionResult:
     """An OK result has the warnings as its reason, and as attributes the parameters that keep the server's behavior.
 

@@ -88,8 +88,7 @@ def _switch(
         try:
             if (state := machine.read_state()) in goals:
                 return MachineReport(state, sent)
-            failure = getattr(machine, "failure", "")  # a class written for 0.5.0 has none
-            why = f": {failure}" if accepted and failure else ""
+            why = f": {machine.failure}" if accepted and machine.failure else ""
             if accepted and state in under_way:
                 repeat_at = 0.0
             elif is_origin(state) and time.monotonic() >= repeat_at:

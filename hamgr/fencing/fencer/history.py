@@ -14,6 +14,7 @@ from hamgr.fencing.fencer.record_json import read_record
 from hamgr.fencing.fencer.records import FenceRecord, NotOurs, Outcome
 from hamgr.store import Deposed, Leadership, Snapshot, Store
 from hamgr.store.retention import choose_evictions
+from hamgr.store.upgrade import drop_quoted_commands
 
 FENCES = "fences/"
 KEPT = 100
@@ -117,7 +118,7 @@ def records_of(snapshot: Snapshot, unusable: dict[str, str] | None = None) -> li
     for key, entry in sorted(snapshot.entries.items(), key=lambda item: (item[1].create_revision, item[0])):
         if key.startswith(FENCES):
             try:
-                record = read_record(entry.value)
+                record = read_record(drop_quoted_commands(entry.value))
                 if key != FENCES + record.id:
                     raise ValueError(f"it is the record of fence {record.id}")
                 found.append(record)

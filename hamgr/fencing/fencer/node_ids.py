@@ -6,21 +6,11 @@ new machine has taken the node's name, the driver is asked about that one, and r
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from hamgr.fencing.fencer.reasons import Reason, reason
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import csi_node_ids
-from hamgr.kube.objects import CSI_NODE, NODE, Obj, listed_in
-from hamgr.kube.volumes import attached_pv, attachment_of
-
-
-def check_node_id(attachment: Obj, node_ids: Mapping[str, str]) -> Reason | None:
-    """Return why the end of this VolumeAttachment would be no proof. node_ids: its node's, by driver."""
-    found = attachment_of(attachment)
-    current = node_ids.get(attachment["spec"].get("attacher", ""), "")
-    return compare_node_ids(attached_pv(attachment), found.node, found.node_id, current)
+from hamgr.kube.objects import CSI_NODE, NODE, listed_in
 
 
 def compare_node_ids(pv: str, node: str, attached_to: str, current: str) -> Reason | None:

@@ -18,7 +18,6 @@ FILE = ".hamgr-probe"
 STALL_S = 180
 _PERIOD_S, _TIMEOUT_S = 10, 10
 _WRITES = re.compile(r"\b(insert|update|replace|dd|touch)\s", re.IGNORECASE)
-_SHELL = re.compile(r"(\S*/)?(ba|da)?sh\s")
 # It sets the directory's time and syncs that, which needs no file, no inode and no free block. dd syncs its output,
 # the directory, and has nothing to copy; `sync DIR` of older images would sync every disk of the node.
 # containerd waits two minutes for a hung child that holds the probe's output, so the children get a pipe of their own.
@@ -35,12 +34,6 @@ _RUN_OWN_COMMAND = 'exec "$@"'
 def has_write_probe(server: Server) -> bool:
     """Judge by the words of the liveness probe's command. A script that it calls cannot be seen."""
     return bool(_WRITES.search(" ".join(_read_command(server.spec.get("livenessProbe")))))
-
-
-def is_slow_to_fail(server: Server) -> bool:
-    """Return whether the probe is a shell whose hung child would outlive the probe's timeout."""
-    command = " ".join(_read_command(server.spec.get("livenessProbe")))
-    return bool(_SHELL.match(command)) and not re.search(r"\b(exec|timeout) ", command)
 
 
 def make_write_probe(server: Server, directory: str) -> Obj | None:

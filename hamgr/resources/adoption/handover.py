@@ -121,10 +121,6 @@ class Handover:
         rights += [Right(verb, resource, "", namespace) for verb, resource in core]
         return find_missing(self.kube, rights)
 
-    def require_rights(self, *more: Right) -> None:
-        """For programs written for 0.4.0."""
-        require_none_missing([*self.list_missing_rights(patches_claims=False), *find_missing(self.kube, more)])
-
     def require_unreserved_claims(self) -> None:
         """config/admission-claims.yaml would refuse the workload's own pod."""
         with suppress(NotFound, Forbidden):
@@ -154,11 +150,6 @@ class Handover:
                 f"cannot release {self.workload}: its current template failed to start, and hamgr runs the previous "
                 "one. Correct the template first; `hamgr events` shows the failure"
             )
-
-    def stop_own_pod(self) -> None:
-        """For programs written for 0.4.0."""
-        self.workload.make_patch(lent=True).apply(self.kube)
-        self.wait(self.find_own_pod)
 
     def find_own_pod(self) -> str:
         now = Workload.read(self.kube, str(self.workload), self.workload.namespace).obj
@@ -237,11 +228,6 @@ class Handover:
                     raise
         return found
 
-    def mark_claims(self, *, given_back: bool) -> None:
-        """For programs written for 0.4.0."""
-        for patch in self.make_mark_patches(given_back=given_back):
-            patch.apply(self.kube)
-
     def make_mark_patches(self, *, given_back: bool) -> list[Patch]:
         """Set or remove the annotation that makes any leader drop the workload without stopping anything."""
         value = str(self.workload) if given_back else None
@@ -253,29 +239,6 @@ class Handover:
         """Remove the claims' record of served images. One that stays only makes a later release stricter."""
         body = {"metadata": {"annotations": {SERVED_IMAGES: None}}}
         return [Patch(PVC, claim, self.workload.namespace, body) for claim in self.workload.claims]
-
-    def give_back(self) -> None:
-        """For programs written for 0.4.0."""
-        self.wait(self.find_hamgr_pod)
-        if self.workload.exists:
-            self.require_current_data()
-            self.workload.make_patch(lent=False).apply(self.kube)
-            self.wait(self.find_unready)
-        self.delete_revisions(is_adopted)
-        self.wait(self.find_finalizer)
-        for patch in self.make_cleanup_patches():
-            with suppress(Forbidden, NotFound):
-                patch.apply(self.kube)
-
-    def check_release(self, patches: Iterable[Patch] = (), *more: Right) -> None:
-        """For programs written for 0.4.0."""
-        self.require_rights(*more)
-        if self.workload.exists:
-            self.require_current_data()
-            patches = (*patches, self.workload.make_patch(lent=False))
-        for patch in patches:
-            patch.apply(self.kube, dryRun="All")
-        self.require_startable_pod()
 
     def require_startable_pod(self) -> None:
         """Refuse if Kubernetes could not start the workload's pod."""

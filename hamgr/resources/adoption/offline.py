@@ -43,7 +43,7 @@ from hamgr.resources.adoption.set_claims import plan_unmarking
 from hamgr.resources.adoption.shared_claims import is_bystander, require_sole_writer
 from hamgr.resources.adoption.shared_steps import delete_revisions, give_back, remove_leftovers, restore_services
 from hamgr.resources.adoption.steps import Change, Do, Phase, Step, run_phases
-from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
+from hamgr.resources.adoption.workload import AdoptionError, Workload
 
 _ADMITTED = {LABEL_ROLE: ROLE_ACTIVE, LABEL_SERVES: "yes"}
 
@@ -92,11 +92,6 @@ class OfflineRelease:
         self._services, self._revisions = self._find_services(), handover.list_revisions()
         self._marks = handover.make_mark_patches(given_back=True)
         self._unmarking = plan_unmarking(handover, None, None)
-
-    @property
-    def patches(self) -> list[Patch]:
-        """The changes to its Services, for programs written for 0.4.0."""
-        return list(filter(None, map(self._workload.restore_service, self._services)))
 
     def _find_services(self) -> list[Obj]:
         """Also those that select nothing but hamgr's labels."""

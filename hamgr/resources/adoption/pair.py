@@ -30,9 +30,8 @@ from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.pairing import Pairing
 from hamgr.resources.adoption.resources import find_application
-from hamgr.resources.adoption.surviving_disk import read_primary
 from hamgr.resources.adoption.workload import AdoptionError
-from hamgr.resources.executor.sets import ALONE, CANNOT_INITIALIZE, SEED, is_in_step, is_kept_out
+from hamgr.resources.executor.sets import ALONE, CANNOT_INITIALIZE, SEED, is_in_step, is_kept_out, read_primary
 
 
 def find_pairing(handover: Handover, leader: Leader | None, file: ClusterFile | None) -> Pairing | None:

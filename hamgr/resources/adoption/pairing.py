@@ -36,8 +36,6 @@ from hamgr.resources.adoption.resources import choose_agent, find_application, m
 from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
 
 ANNOTATION_PAIR = "hamgr.io/pair"
-ANNOTATION_COPY = claim_marks.ANNOTATION_COPY  # both for programs written for 0.4.0
-MEMBER = claim_marks.MEMBER
 LABEL_MADE_FOR = claim_marks.LABEL_MADE_FOR
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits
@@ -153,18 +151,8 @@ class Pairing:
         value = json.dumps(fields, sort_keys=True) if present else None
         return workload.make_own_patch({"metadata": {"annotations": {ANNOTATION_PAIR: value}}})
 
-    def mark_claim(self, namespace: str, number: int, value: str | None) -> Patch:
-        """For programs written for 0.4.0."""
-        marks = {None: claim_marks.clear_marks(), MEMBER: claim_marks.mark_member(self.server)}
-        stale = claim_marks.mark_stale(self.server, self.claims[1 - number])
-        return self.patch_claim(namespace, number, marks.get(value, stale))
-
     def patch_claim(self, namespace: str, number: int, marks: Obj) -> Patch:
         return Patch(PVC, self.claims[number], namespace, marks)
-
-    def give_disk(self, workload: Workload, number: int) -> Patch:
-        """For programs written for 0.4.0."""
-        return workload.make_own_patch(self.make_disk_patch(workload, number), is_strategic=True)
 
     def make_disk_patch(self, workload: Workload, number: int) -> Obj:
         """Return the strategic patch after which the workload's own pod can serve from an instance's disk."""

@@ -15,8 +15,9 @@ from hamgr.resources.adoption.pair import find_pairing
 from hamgr.resources.adoption.pairing import Pairing
 from hamgr.resources.adoption.recovering import is_mariadb, recover_disk
 from hamgr.resources.adoption.steps import Change, Step
-from hamgr.resources.adoption.surviving_disk import find_last_primary, is_primarys_claim, read_primary
+from hamgr.resources.adoption.surviving_disk import find_last_primary, is_primarys_claim
 from hamgr.resources.adoption.workload import AdoptionError, Patch
+from hamgr.resources.executor.sets import read_primary
 
 
 def plan_unmarking(handover: Handover, leader: Leader | None, file: ClusterFile | None) -> list[Step]:

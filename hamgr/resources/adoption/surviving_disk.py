@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from hamgr.kube.claim_marks import STALE, Marks
 from hamgr.resources.adoption.pairing import Pairing
 from hamgr.resources.adoption.workload import AdoptionError, Workload
-from hamgr.resources.executor.sets import read_primary as read_primary
 
 
 def find_last_primary(recorded: int | None, marked_claim: str, *, is_in_history: bool) -> int | None:

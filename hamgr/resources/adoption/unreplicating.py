@@ -35,10 +35,10 @@ from hamgr.resources.adoption.shared_steps import (
     restore_services,
 )
 from hamgr.resources.adoption.steps import Change, Delete, Do, Phase, Step, run_phases, wait_until
-from hamgr.resources.adoption.surviving_disk import find_decision, find_last_primary, read_primary, require_survivor
+from hamgr.resources.adoption.surviving_disk import find_decision, find_last_primary, require_survivor
 from hamgr.resources.adoption.workload import AdoptionError
 from hamgr.resources.executor.replicas import ReplicaStatus
-from hamgr.resources.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out
+from hamgr.resources.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out, read_primary
 
 _SWITCHOVER_S = 30.0
 

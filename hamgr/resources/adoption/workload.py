@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    ADOPTED_GATE,
     DEPLOYMENT,
     LABEL_ROLE,
     LABEL_SERVES,
@@ -29,7 +30,6 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_among, claims_of, claims_of_set, volumes_as_used, with_own_claim
-from hamgr.kube.workloads import ADOPTED_GATE
 
 KINDS = dict.fromkeys(("deployment", "deployments", "deploy"), DEPLOYMENT)
 KINDS |= dict.fromkeys(("statefulset", "statefulsets", "sts"), STATEFUL_SET)

@@ -18,7 +18,6 @@ from hamgr.cib.instances import number_of
 from hamgr.cib.ocf import Ocf
 from hamgr.resources.executor.ended_sessions import EndedSessions
 from hamgr.resources.executor.metadata import Metadata, Parameter
-from hamgr.resources.executor.removed_api import NUMBER_REPLACED, explain_removed_calls, is_removed_call
 from hamgr.resources.executor.sets import NoRecord, Peer, SharedRecord
 
 if TYPE_CHECKING:
@@ -225,10 +224,6 @@ class Agent:
 
     metadata: ClassVar[Metadata]
 
-    def __init_subclass__(cls, **kwargs: object) -> None:
-        super().__init_subclass__(**kwargs)
-        explain_removed_calls(cls)
-
     def start(self, ctx: ActionContext) -> ActionResult:
         """Bring the resource up on the node; OK only once it serves. Already up: OK."""
         return self._unimplemented("start", ctx)
@@ -345,12 +340,7 @@ class Agent:
                 f"the resource back into the cluster file as it was, or {action} it by hand and `hamgr cleanup "
                 f"{ctx.resource}`",
             )
-        try:
-            return method(replace(ctx, params=self.metadata.with_defaults(ctx.params)))
-        except TypeError as error:
-            if is_removed_call(error):
-                raise TypeError(NUMBER_REPLACED) from error
-            raise
+        return method(replace(ctx, params=self.metadata.with_defaults(ctx.params)))
 
     def _unimplemented(self, action: str, ctx: ActionContext) -> ActionResult:
         return ActionResult(

@@ -10,8 +10,7 @@ from dataclasses import asdict, dataclass
 from xml.etree import ElementTree as ET
 
 from hamgr.cib.model import DEFAULT_FOOTPRINT, Footprint
-from hamgr.clusterfile.agents import NO_CAPABILITIES, ActionSpec, AgentSpec, ParameterSpec
-from hamgr.clusterfile.agents import Capabilities as Capabilities  # agents have it from here
+from hamgr.clusterfile.agents import NO_CAPABILITIES, ActionSpec, AgentSpec, Capabilities, ParameterSpec
 
 
 @dataclass(frozen=True, slots=True)

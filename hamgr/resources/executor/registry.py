@@ -9,7 +9,6 @@ from importlib.metadata import EntryPoint, entry_points
 from hamgr.cib.local_agents import is_local_name
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.resources.executor.agent import Agent
-from hamgr.resources.executor.removed_api import find_removed_call
 
 GROUP = "hamgr.agents"
 
@@ -72,6 +71,6 @@ class Registry:
             raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be loaded: {error}") from error
         if not isinstance(agent, Agent):
             raise UnknownAgent(f"agent {name!r} ({point.value}) is not a subclass of hamgr.agent.Agent")
-        if fault := find_removed_call(type(agent)) or agent.metadata.check_footprint():
+        if fault := agent.metadata.check_footprint():
             raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be used: {fault}")
         return agent

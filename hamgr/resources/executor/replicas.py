@@ -19,10 +19,6 @@ class ReplicaState(StrEnum):
     UNKNOWN = "unknown"
 
 
-_RELEASED_PREFIXES = {"kept out": ReplicaState.DIVERGED, "replication stopped": ReplicaState.BROKEN}
-"""Agents written for hamgr 0.1.0 report these states only by the first words of their text."""
-
-
 @dataclass(frozen=True, slots=True)
 class ReplicaStatus:
     """`state` is for decisions, `text` for people."""
@@ -44,5 +40,4 @@ class ReplicaStatus:
             return cls(ReplicaState.SYNCED)
         if reported in tuple(ReplicaState):
             return cls(ReplicaState(reported), text)
-        implied = (state for prefix, state in _RELEASED_PREFIXES.items() if text.startswith(prefix))
-        return cls(next(implied, ReplicaState.UNKNOWN), text)
+        return cls(ReplicaState.UNKNOWN, text)

@@ -138,7 +138,7 @@ CHECK_SWITCHOVER, SUCCESSOR = "check-switchover", "successor"
 """An optional action of the promoted instance, and the key in its meta that names the instance to be promoted. It
 changes nothing. Any result but OK refuses the switchover."""
 ENDED_SESSIONS = "ended sessions: "
-"""Begins the list of client sessions in the reason of a demotion. The command line of version 0.2 looks for it."""
+"""Begins the list of client sessions in the reason of a demotion."""
 ISOLATE, PRIMARY = "isolate", "primary"
 """An optional action of a replica, and the key in its meta that names a lost primary whose pod a fence has deleted.
 OK: that primary can acknowledge no more writes, so a replica may be promoted before the fence ends. ERR_UNIMPLEMENTED:

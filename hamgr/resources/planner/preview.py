@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import Any
 
-from hamgr.api.incidents import interrupts, stops
+from hamgr.api.story import interrupts, stops
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Primitive

@@ -31,7 +31,7 @@ def read_activity(store: Store, records: Records) -> Activity:
 
 
 def infer_activity(records: Records) -> Activity:
-    """For a cluster without a leader, or with a leader of version 0.1.0."""
+    """For a cluster without a leader."""
     return Activity(bans=tuple(rule for rule in records.rules if rule.code not in (INCOMPLETE, NO_FENCE)))
 
 

@@ -9,9 +9,10 @@ from typing import Any
 from hamgr.cib.digest import digest
 from hamgr.cib.directives import DeferRestart
 from hamgr.cluster.tree import Configured, values_of
-from hamgr.masking import MASK, Mask
+from hamgr.masking import Mask
 from hamgr.resources.planner import codec
 from hamgr.resources.planner.snapshot import Snapshot
+from hamgr.secret_forms import MASK
 
 
 def redact_snapshot(snapshot: Snapshot, mask: Mask, is_secret: Callable[[str], bool]) -> Snapshot:

@@ -162,11 +162,7 @@ class Scheduling:
         self._asked_at = self._clock()
         self._history_repair.settle(self._transitions.left_operations, self._fenced_here())
         self._follow_roles()
-        intervals = (
-            self._cluster.options().duration_ms("cluster-recheck-interval") / 1000,
-            self._settings.recheck_s,
-        )
-        self._recheck_s = min(filter(None, intervals), default=0.0)
+        self._recheck_s = self._cluster.options().duration_ms("cluster-recheck-interval") / 1000
         try:
             snapshot = self.observe()
             plan = self._planner.poll(snapshot)

@@ -1,9 +1,9 @@
-"""A rolling upgrade of a pair from the last release that knew no clean shutdown."""
+"""A rolling upgrade of a pair from the last release."""
 
 import os
 
 import pytest
-from fixtures.releases import install_release
+from fixtures.releases import LAST_RELEASE, install_release
 from fixtures.waiting import wait_until
 
 from hamgr.cli.last_status import last_status
@@ -19,7 +19,7 @@ def await_membership(pair, node, wanted):
 
 @pytest.fixture
 def old(tmp_path):
-    return os.environ | {"PYTHONPATH": str(install_release("fc6a1ab8", tmp_path)), "PYTHONSAFEPATH": "1"}
+    return os.environ | {"PYTHONPATH": str(install_release(LAST_RELEASE, tmp_path)), "PYTHONSAFEPATH": "1"}
 
 
 @pytest.mark.parametrize("order", [("n1", "n2"), ("n2", "n1")])
@@ -38,10 +38,11 @@ def test_the_upgrade_neither_moves_nor_fences(old, pair, order):
         pair.start("daemon", node)
         wait_until(lambda node=node: pair.store.get(f"members/{node}"), 60)
         await_membership(pair, node, MembershipState.MEMBER)
+        before = pair.store.get(f"executors/present/{node}")
         pair.stop(node, ["execd"])
         pair.start("execd", node)
         wait_until(
-            lambda node=node: "has_ended" in pair.store.read("executors/").value(f"executors/present/{node}", {}), 60
+            lambda node=node, before=before: pair.store.get(f"executors/present/{node}") not in (None, before), 60
         )
         assert pair.hamgr("refresh", "r", "--wait") == 0
     assert (pair.list_changes(), pair.store.read("fences/").values) == (["start n1"], {})

@@ -15,11 +15,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fixtures import mortal_process
 from fixtures.etcd import EtcdServer
 from fixtures.fence_world import World, furnish_richly, wipe
 from fixtures.mortality import SCENARIOS, Kubelet, audit
-from fixtures.releases import install_release
+from fixtures.releases import LAST_RELEASE, install_release
 
 from hamgr.fencing.fencer.history import records_of
 from hamgr.store import Store, StoreConfig
@@ -38,8 +37,11 @@ class Leaders:
         self.store = Store(StoreConfig((etcd.endpoint,), cluster="t"))
         self._world = world
         self._switch = switch
-        command = [sys.executable, str(mortal_process.__file__), etcd.endpoint, str(kubeconfig), str(switch)]
-        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(str(path) for path in (release, *sys.path) if path)}
+        tests = Path(__file__).parents[2] if release is None else release.parent / "source/tests"
+        program = tests / "fixtures/mortal_process.py"
+        command = [sys.executable, str(program), etcd.endpoint, str(kubeconfig), str(switch)]
+        paths = sys.path if release is None else (release, tests, *sys.path)
+        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(str(path) for path in paths if path)}
         self._process = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment
         )
@@ -113,7 +115,7 @@ def test_sigkill_at_every_point_of_every_level(leaders: Leaders, protected: bool
 def test_a_fence_of_the_last_release_is_finished_after_a_kill_at_every_point(
     leaders: Leaders, etcd_server: EtcdServer, api_server: Path, world: World, tmp_path: Path
 ) -> None:
-    old = Leaders(etcd_server, api_server, world, tmp_path / "switch", install_release("afa47005", tmp_path / "old"))
+    old = Leaders(etcd_server, api_server, world, tmp_path / "switch", install_release(LAST_RELEASE, tmp_path / "old"))
     try:
         for name in ("volume, protected", "stop, protected"):
             points = range(1, old.life(name, None) + 1, min(EVERY, 3))

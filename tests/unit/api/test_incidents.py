@@ -8,7 +8,8 @@ from itertools import count
 import pytest
 
 from hamgr.api.events import Event
-from hamgr.api.incidents import incidents, text_of
+from hamgr.api.incident import text_of
+from hamgr.api.incidents import incidents as group_incidents
 from hamgr.api.status import FenceStatus, FenceStep, Finding, NodeStatus, StatusDoc, TransitionStatus
 from hamgr.cli.render.incident import (
     answers,
@@ -20,9 +21,16 @@ from hamgr.cli.render.incident import (
     what_next,
 )
 from hamgr.cli.render.incident_html import page
+from hamgr.store.upgrade import parse_event, parse_events
 
 NOON = 1_797_595_200.0
 PARTS = ("disk", "volume"), ("mariadb", "mariadb"), ("clients", "service")
+
+
+def incidents(numbered, fences):
+    """Read the events as a command does, because many here have the short form of the first releases."""
+    stored = {number: event.to_value() for number, event in numbered}
+    return group_incidents(zip(stored, parse_events(stored.values()), strict=True), fences)
 
 
 class Log:
@@ -538,7 +546,7 @@ def test_a_replication_proof_answers_for_the_data_while_the_fence_runs():
 
 
 def test_the_cause_of_a_transition_does_not_depend_on_its_text():
-    stored_by_0_2 = Event("", "transition", "transition 3: the configuration has changed")
+    stored_by_0_2 = parse_event({"code": "transition", "text": "transition 3: the configuration has changed"})
     reworded = Event("", "transition", "Plan 3 begins", data={"reason": stored_by_0_2.reason, "reconfigured": True})
     for event in (stored_by_0_2, reworded):
         assert (event.reason, event.is_reconfiguration) == ("the configuration has changed", True)

@@ -4,7 +4,8 @@ The events are those of a real pair, whose client paused for 1.5 s at the fence 
 """
 
 from hamgr.api.events import Event
-from hamgr.api.incidents import incidents, text_of
+from hamgr.api.incident import text_of
+from hamgr.api.incidents import incidents
 
 NOON = 1_797_595_200.0
 SET = {"whole": "mariadb-set", "copies": True}

@@ -10,7 +10,9 @@ from hamgr.resources.executor.ended_sessions import EndedSessions
 
 def list_sessions(monkeypatch, text, **data):
     event = Event("2026-01-01T00:00:00Z", "operation", text, resource="db:0", data=data)
-    monkeypatch.setattr(switching, "read_events", lambda _store: [(1, json.loads(json.dumps(event.to_value())))])
+    monkeypatch.setattr(
+        switching, "load_events", lambda _store: [(1, Event.from_value(json.loads(json.dumps(event.to_value()))))]
+    )
     return switching.ended_sessions(None, Switched("db:1", "n2", "db:0"), 0)
 
 
@@ -20,7 +22,3 @@ def test_the_first_twenty_sessions_are_listed_whatever_the_text_says(monkeypatch
     assert listed.startswith("23 (app@web), 22 (app@web), ")
     assert listed.endswith(", 4 (app@web) and 3 more")
     assert not list_sessions(monkeypatch, "ended sessions: none", ended_sessions=EndedSessions().to_json())
-
-
-def test_the_event_of_an_older_leader_is_still_read(monkeypatch):
-    assert list_sessions(monkeypatch, "demote of db:0 ok: ended sessions: 7 (app@web)") == "7 (app@web)"

@@ -206,10 +206,6 @@ def test_so_does_one_that_looks_where_no_kubelet_is(tmp_path: Path) -> None:
     wait_until(lambda: told_by(disks).unseen == f"{tmp_path}/elsewhere: No such file or directory")
 
 
-def test_the_entry_of_an_older_hamgrd_is_read() -> None:
-    assert HostView.from_json({"kubelet": "", "disks": {}, "leftovers": [], "blind": True}) == HostView(blind=True)
-
-
 class Machine:
     """Full disks below a kubelet's directory, and who has looked at which."""
 

@@ -12,16 +12,15 @@ from fixtures.checked_world import CheckedWorld
 from fixtures.terminal import pretend_terminal
 from hamgr_sandbox.plain_workloads import make_claim, make_deployment, make_stateful_set
 
-from hamgr.api.requests import CheckProtection, Diagnosis
-from hamgr.cli import doctor
+from hamgr.api.requests import CheckProtection
 from hamgr.cli.connection import Target
 from hamgr.cli.helm_values import describe_missing_values
 from hamgr.cli.main import main
+from hamgr.cli.render.diagnosis import render_diagnosis
 from hamgr.doctor.preview import DAEMON_SPEC, OLDEST_KUBERNETES
 from hamgr.kube.install import advise_namespaces
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, EVENT, LEASE, NAMESPACE, NODE, POD, PV, PVC, SECRET, STATEFUL_SET
 from hamgr.kube.workloads import PROTECTED
-from hamgr.store.requests import RequestRefused
 
 CHART = Path(__file__).parents[3] / "config/chart"
 BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/hamgrd"
@@ -271,13 +270,6 @@ def test_the_remedy_for_a_namespace_changes_the_values_file(monkeypatch):
     )
 
 
-def test_the_released_flag_namespaces_with_keeps_the_other_namespaces(world, run):
-    assert run("doctor --namespaces-with shop")[:2] == (105, "")
-    install(world, namespaces=["default", "old"])
-    assert run("doctor --namespaces-with shop")[:2] == (0, "namespaces={default,old,shop}\n")
-    assert run("doctor --namespaces-with a},b=c")[:2] == (64, "")
-
-
 def test_before_the_install_protect_works_only_as_a_dry_run(world, run):
     code, patch, checks = run(f"protect {DB} --dry-run")
     assert (code, "hamgr.io/protect" in patch, "hamgr is not installed" in checks) == (0, True, True)
@@ -293,7 +285,7 @@ def test_the_leader_passes_no_check_without_subjects_and_advises_no_protect_that
     world.store.config.endpoints = tuple(f"https://ip-n{number}:2379" for number in "123")
     world.kube.denied.add(("delete", "pods"))
     leader = world.checkup.call_doctor()
-    report = doctor.render_diagnosis(leader.diagnose(world.file, with_candidates=True))
+    report = render_diagnosis(leader.diagnose(world.file, with_candidates=True))
     assert [line[6:] for line in report.splitlines() if line.startswith("ok")] == [
         "etcd",
         "daemons",
@@ -301,7 +293,7 @@ def test_the_leader_passes_no_check_without_subjects_and_advises_no_protect_that
         "kubelets' ports",
     ]
     assert "hamgr protect" not in report
-    assert "FAIL  rights" in doctor.render_diagnosis(leader.diagnose_workload(world.file, CheckProtection(DB)))
+    assert "FAIL  rights" in render_diagnosis(leader.diagnose_workload(world.file, CheckProtection(DB)))
 
 
 def test_protect_reports_the_disk_of_its_own_workload_and_no_other(world):
@@ -318,16 +310,6 @@ def test_protect_reports_the_disk_of_its_own_workload_and_no_other(world):
         return {each.code for each in found}
 
     assert "reclaim-policy-delete" in list_codes(DB) - list_codes("default/deployment/other")
-
-
-def test_an_older_leader_is_asked_again_without_candidates(monkeypatch):
-    def ask(_store, request, _timeout_s):
-        if request.with_candidates:
-            raise RequestRefused("the leader does not understand this request", 78)
-        return Diagnosis(())
-
-    monkeypatch.setattr(doctor, "ask_through", ask)
-    assert "not checked: the leader is older" in doctor.render_diagnosis(doctor._ask_leader(None, ""))
 
 
 def test_the_doctor_assumes_the_version_and_the_requests_of_the_chart():

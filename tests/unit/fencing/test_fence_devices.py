@@ -91,14 +91,7 @@ def test_a_failure_of_the_asking_itself_is_not_the_end_of_it():
     watch.close()
 
 
-def test_a_monitor_written_for_0_4_gets_its_texts_back():
-    watch = DeviceWatch(lambda: {"rack": "it is dark", "board": ""})
-    watch.look()
-    wait_until(lambda: watch.found() == {"rack": "it is dark", "board": ""})
-    watch.close()
-
-
-def test_device_reports_take_the_recorder_and_clock_of_0_4():
+def test_a_failing_device_is_recorded():
     fences, recorder = Mock(tested_devices={}, sick_devices=lambda: {"rack": "it is dark"}), Mock()
     DeviceReports(fences, recorder, lambda: 7.0).advance()
     recorder.emit.assert_called_once_with("fence_device", "it is dark", level="error", device="rack")

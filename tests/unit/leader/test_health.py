@@ -141,7 +141,14 @@ def test_a_replica_that_is_kept_out_is_a_warning_at_once_and_so_is_a_master_that
     pair = (replace(DB, id="db:0", role="Promoted"), replace(DB, id="db:1", role="Unpromoted", nodes=("n2",)))
     nodes = (
         replace(N1, attributes={f"{ALONE}db:0": "yes"}),
-        replace(N2, attributes={"reads-db:1": "it has diverged", f"{STATE}db:1": "kept out: it has other rows"}),
+        replace(
+            N2,
+            attributes={
+                "reads-db:1": "it has diverged",
+                f"{STATE}db:1": "kept out: it has other rows",
+                "replica-state-db:1": "diverged",
+            },
+        ),
     )
 
     def told(instances: tuple[ResourceStatus, ...]) -> list[list[str]]:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from fixtures.leader_world import FILE, World
 
-from hamgr.api.workload_outages import find_last_service
+from hamgr.api.bounds import find_last_service
 from hamgr.cib import history
 from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.membership import MembershipState

@@ -13,7 +13,7 @@ from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, NodeState
 from hamgr.cli import why
 from hamgr.cluster.storage_times import STORAGE_TIMES, DiskTimes
-from hamgr.nodes.fence_cost import choose_wait_s
+from hamgr.nodes.fence_cost import choose_patience
 
 FILE = """\
 cluster: test
@@ -122,7 +122,7 @@ def test_a_primary_or_a_fast_disk_on_the_node_cancels_the_wait(task, other_ms, w
     for name, last in (("slow", "start"), ("other", task)):
         state = history.record_result(state, Result(name, agent, last, "n1", call_id=1))
     disks = {"slow": DiskTimes("a", 20_000, 10_000), "other": DiskTimes("b", other_ms, other_ms)}
-    assert choose_wait_s(cluster_file().fencing, state, disks) == wait_s
+    assert choose_patience(cluster_file().fencing, state, disks, ()).total_wait_s == wait_s
 
 
 def test_status_why_and_previews_use_the_same_times(monkeypatch):

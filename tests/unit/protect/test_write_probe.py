@@ -9,7 +9,6 @@ from fixtures.old_probes import make_old_probe
 from hamgr.protect.workloads.servers import Server
 from hamgr.protect.workloads.write_probe import (
     has_write_probe,
-    is_slow_to_fail,
     list_old_files,
     make_write_probe,
     remove_write_step,
@@ -44,7 +43,7 @@ def test_the_probe_does_not_create_a_missing_directory(tmp_path):
 def test_the_probe_is_recognized_and_never_wraps_itself():
     probe = make_write_probe(make_server("/it's data", exec={"command": ["true"]}), "/it's data")
     patched = make_server("/it's data", **probe)
-    assert (has_write_probe(patched), is_slow_to_fail(patched), list_old_files(probe)) == (True, False, [])
+    assert (has_write_probe(patched), list_old_files(probe)) == (True, [])
     assert make_write_probe(patched, "/it's data") == probe
 
 
@@ -69,10 +68,6 @@ def test_only_a_broken_mount_fails_the_probe(tmp_path, program, error, code):
 
 def test_the_present_command_still_runs(tmp_path):
     assert run_probe(make_server(tmp_path, exec={"command": ["sh", "-c", "exit 7"]})).returncode == 7
-
-
-def test_a_client_that_a_shell_starts_as_its_child_is_slow_to_fail():
-    assert is_slow_to_fail(make_server("/data", exec={"command": ["/bin/sh", "-c", "mariadb -e 'INSERT ...'"]}))
 
 
 def test_an_image_that_may_lack_a_shell_gets_no_probe():

@@ -330,7 +330,7 @@ def test_a_lagging_replica_is_reported_as_a_slower_failover_with_its_backlog() -
 
 def test_no_restart_of_a_set_begins_that_would_wait_for_ever() -> None:
     world = at_rest()
-    world.say("db:1", state="kept out: it has other rows")
+    world.say("db:1", state="kept out: it has other rows", **{"replica-state": "diverged"})
     with pytest.raises(Refusal, match="db:1 is kept out"):
         world.order("restart", resource="a")
     world.rest()

@@ -20,7 +20,6 @@ from hamgr.resources.planner.eligibility.templates import TemplateFit
 from hamgr.resources.planner.facts import ClaimFacts, Facts, trim_workload
 from hamgr.resources.planner.placement.assembly import Assembler
 from hamgr.resources.planner.snapshot import Activity, Snapshot
-from hamgr.resources.planner.stages import plan
 
 HEAD = "cluster: shop\nnodes: [n1, n2, n3]\nfencing: {levels: [volume]}\nresources:\n"
 LENT = ("default", "statefulset/web")
@@ -85,9 +84,3 @@ def test_the_rules_are_stored_where_earlier_releases_read_them() -> None:
     assert [code for code, *_ in stored.values["state/node-rules"]] == ["absent"]
     assert recorded(stored).rules == world.cluster_state.rules
     assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in world.cluster.cib().constraints}
-
-
-def test_the_bars_in_a_snapshot_without_facts_still_count() -> None:
-    records = Records(bars={"db": {"n1": "zone"}})
-    snapshot = Snapshot(Configured.of(cib("- {id: db, agent: dummy}")), SPECS, records, Activity(), "n1", 1000)
-    assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in plan(snapshot).cib.constraints}

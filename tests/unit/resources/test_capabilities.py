@@ -9,12 +9,13 @@ from fixtures.leader_world import World
 from fixtures.supply import supply
 
 from hamgr.cib.ocf import ExecStatus, Ocf
+from hamgr.clusterfile.agents import Capabilities
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.objects import PVC
 from hamgr.resources.disks.care import DiskCare
 from hamgr.resources.disks.workloads import Workloads
 from hamgr.resources.executor.agent import Agent
-from hamgr.resources.executor.metadata import Action, Capabilities, Metadata, Parameter
+from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr.resources.executor.operations import OpResult
 from hamgr.resources.executor.registry import Registry
 from hamgr.resources.fence_targets import PodTarget

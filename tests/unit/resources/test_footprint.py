@@ -69,7 +69,7 @@ def test_renamed_agents_get_the_same_findings():
 def test_replica_state_does_not_depend_on_its_text():
     status = ReplicaStatus(ReplicaState.LAGGING, "kept out of the read pool until it has caught up")
     assert ReplicaStatus.from_attributes("db:1", status.to_attributes("db:1")) == status
-    assert ReplicaStatus.from_attributes("db:1", {"state-db:1": "kept out: x"}).state is ReplicaState.DIVERGED
+    assert ReplicaStatus.from_attributes("db:1", {"state-db:1": "kept out: x"}).state is ReplicaState.UNKNOWN
 
 
 def test_agent_whose_footprint_names_no_parameter_is_not_loaded(monkeypatch):

@@ -201,7 +201,12 @@ def test_what_is_new_is_not_critical_before_the_scheduler_has_been_asked_about_i
 
 def test_a_replica_whose_replication_has_stopped_is_a_warning_at_once() -> None:
     day = day_with("pair")
-    day.say("db:1", state="replication stopped: error 1146", reads="its replication has stopped")
+    day.say(
+        "db:1",
+        state="replication stopped: error 1146",
+        reads="its replication has stopped",
+        **{"replica-state": "broken"},
+    )
     (finding,) = Desk(day).look().findings
     assert finding.text.endswith("`hamgr reseed db:1` gives it a new copy of the data")
 

@@ -97,10 +97,6 @@ def test_request_is_answered_once_its_check_has_ended():
     assert obstacle.endswith("it violates PodSecurity")
 
 
-def test_plain_restart_has_no_field_that_a_released_leader_refuses():
-    assert to_value(api.Restart("a")) == {"resource": "a"}
-
-
 @pytest.mark.parametrize("agent", ["ocf:pacemaker:remote", "upstart:nginx"])
 def test_file_with_an_agent_that_cannot_run_is_not_applied(agent):
     text = FILE.replace("disk, agent: dummy", f"vip, agent: '{agent}'")

@@ -6,8 +6,7 @@ from dataclasses import replace
 import pytest
 from fixtures.databases import needs_mariadb
 from hamgr_agents.set_agent import single_server
-from hamgr_agents.set_agent.single_server import judge_pod, judge_server
-from hamgr_agents.sql import Session
+from hamgr_agents.set_agent.single_server import judge_pod
 
 from hamgr.cib.ocf import Ocf
 
@@ -82,9 +81,3 @@ def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(d
 def test_a_server_whose_behavior_no_set_can_keep_is_refused(databases, argument, statement, reason):
     result = judge(start_single(databases, argument), statement)
     assert (result.rc, reason in result.reason) == (Ocf.ERR_GENERIC, True), result.reason
-
-
-def test_judge_server_takes_the_name_of_the_sets_binary_log_as_in_0_4(databases):
-    server = start_single(databases, "--log-bin=shop")
-    with Session(server.login()) as session:
-        assert "`log_bin: shop`" in judge_server(session, str(server.data), "mysql-bin").reason
