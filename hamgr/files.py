@@ -16,13 +16,16 @@ MAX_BYTES = 16 << 20
 """For settings, kubeconfigs, certificates, and files with a password, token or URL."""
 MAX_DOCUMENT_BYTES = 128 << 20
 """For what programs write: snapshots and rendered charts."""
+_CHUNK_BYTES = 64 << 10  # a read of several MiB from /proc/sys fails with ENOMEM
 
 
 def read_stream(stream: BinaryIO, name: str, limit: int = MAX_BYTES) -> bytes:
-    data = stream.read(limit + 1)
-    if len(data) > limit:
-        raise OSError(errno.EFBIG, f"it is larger than {limit >> 20} MiB", name)
-    return data
+    data = bytearray()
+    while chunk := stream.read(_CHUNK_BYTES):
+        data += chunk
+        if len(data) > limit:
+            raise OSError(errno.EFBIG, f"it is larger than {limit >> 20} MiB", name)
+    return bytes(data)
 
 
 def read_file(path: str | PathLike[str], limit: int = MAX_BYTES) -> bytes:

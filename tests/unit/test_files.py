@@ -1,5 +1,7 @@
 """Files that users name are read up to a limit, and without their byte-order mark."""
 
+from pathlib import Path
+
 import pytest
 
 from hamgr.cli import connection
@@ -57,3 +59,8 @@ def test_a_file_in_another_encoding_is_refused_without_its_content(tmp_path):
     (tmp_path / "password").write_text("sécret", "utf-16")
     with pytest.raises(OSError, match=r"it is not UTF-8 text: '.*/password'$"):
         read_text_file(tmp_path / "password")
+
+
+def test_a_file_of_the_kernel_is_read():
+    path = Path("/proc/sys/kernel/random/boot_id")
+    assert read_text_file(path) == path.read_text()
