@@ -20,6 +20,7 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile import agents
 from hamgr.nesting import load_json
+from hamgr.nodes.node_index import NodeFacts
 from hamgr.resources.planner import facts, snapshot
 
 T = TypeVar("T")
@@ -27,10 +28,11 @@ T = TypeVar("T")
 TYPE = "$type"
 _MAX_UNPACKED = 64 * 2**20
 _MODULES = (agents, directives, facts, model, node_rules, overrides, records, snapshot, transition)
+_MOVED: dict[type, str] = {NodeFacts: "facts.NodeFacts"}  # a stored name must stay when its class changes modules
 
 
 def _name_class(cls: type) -> str:
-    return f"{cls.__module__.rpartition('.')[2]}.{cls.__name__}"
+    return _MOVED.get(cls) or f"{cls.__module__.rpartition('.')[2]}.{cls.__name__}"
 
 
 _CLASSES: dict[str, Any] = {
