@@ -2,6 +2,8 @@
 
 All releases use store format 1, because a higher number would stop the previous hamgrd during an upgrade. So each
 function here recognizes an old record by its shape, and leaves today's records alone.
+
+`hamgr status` imports this module and must start fast, so the code that measures incidents is imported late.
 """
 
 from __future__ import annotations
@@ -14,13 +16,10 @@ from typing import Any
 
 from hamgr.api.bounds import NOTICE_S, Bounds, find_last_service
 from hamgr.api.data_verdict import DataVerdict
-from hamgr.api.downtimes import PAGE_LINES, Downtime, Page, name_page, read_pages
 from hamgr.api.events import WORKLOAD_EVENTS, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds
-from hamgr.api.incidents import group_stories, incidents
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.status import CLIENTS, DISK, StatusDoc
-from hamgr.api.workload_outages import group_outages
 from hamgr.secret_forms import drop_commands
 from hamgr.store.values import Json
 
@@ -77,6 +76,9 @@ def parse_events(values: Iterable[Json]) -> list[Event]:
     events = list(map(parse_event, values))
     if all(Bounds.read(event.data) for event in events if event.code in WORKLOAD_EVENTS):
         return events
+    from hamgr.api.incidents import group_stories
+    from hamgr.api.workload_outages import group_outages
+
     # Versions up to 0.6 stored no bounds. They follow from the other events of the same incident.
     bounds: dict[int, Bounds] = {}  # by the identity of the outage's last event
     with suppress(*_DAMAGED):
@@ -283,6 +285,9 @@ def _add_start(state: dict[str, Json], record: Mapping[str, Any], start: Mapping
 
 def _add_downtimes(state: dict[str, Json], events: Sequence[Event], now: float) -> None:
     """Versions up to 0.6 kept finished outages only in the event log."""
+    from hamgr.api.downtimes import PAGE_LINES, Downtime, Page, name_page, read_pages
+    from hamgr.api.incidents import incidents
+
     ends = [event for event in events if event.code == WORKLOAD_UP]
     if not ends or read_pages(state):
         return
