@@ -33,8 +33,7 @@ from hamgr.protect.failover.holders import FenceLiveNode
 from hamgr.protect.failover.kubelet_retries import KubeletRetries
 from hamgr.protect.failover.permission import Permission
 from hamgr.protect.failover.taints import TaintSweeper
-from hamgr.protect.reports.journal import Journal
-from hamgr.protect.reports.overlaps import Overlaps
+from hamgr.protect.reports.reporter import Reporter
 from hamgr.protect.reports.view import FailoverView
 from hamgr.protect.sick.node_bars import NodeBars
 from hamgr.protect.sick.pod_networks import PodNetworks
@@ -88,6 +87,7 @@ class Protection:
         self._cluster_state = cluster_state
         self._observations = observations
         self._fences = fences
+        self._nodes = nodes
         self._catalog = catalog
         self._images = images
         self.permission = permission
@@ -128,10 +128,12 @@ class Protection:
             self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
         self.chores.append(replacement)
 
-        journal = Journal(cluster, cluster_state, recorder, rehearsed, now, catalog, tell)
         mover = DiskMover(kube, catalog.cache, clock)
         watch = ServiceWatch(
-            cluster_state, observations, recorder, clock, now, catalog, sightings, dials.wake if dials else lambda: None
+            cluster_state, observations, now, catalog, sightings, dials.wake if dials else lambda: None
+        )
+        self._reporter = Reporter(
+            cluster, cluster_state, observations, recorder, rehearsed, clock, now, catalog, watch, tell
         )
         self.diskless = DisklessPods(settings, cluster, observations, clock, fences, nodes, permission, replacement)
         self.failovers = Failovers(
@@ -139,8 +141,6 @@ class Protection:
             cluster,
             cluster_state,
             observations,
-            recorder,
-            rehearsed,
             store_delay_s,
             clock,
             now,
@@ -148,13 +148,12 @@ class Protection:
             fence_live_node,
             nodes,
             permission,
-            journal,
+            self._reporter.take,
             mover,
             reports,
             watch,
             self.diskless,
         )
-        self._overlaps = Overlaps(catalog, journal, watch.ledgers.note_overlap)
         self._known = Memo[set[str]]()
         self._namespaces = Memo[set[str]]()
         self._names: set[str] = set()
@@ -188,7 +187,7 @@ class Protection:
         if self._cluster.file is not None:
             has_changed |= self.diskless.advance()
             has_changed |= self.failovers.advance()
-        has_changed |= self._overlaps.advance()
+        has_changed |= self._reporter.advance()
         waiting = self.failovers.list_waiting_pods()
         self._images.pull_for_replacements(waiting)
         self._retries.follow(waiting)
@@ -211,10 +210,12 @@ class Protection:
     def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._cluster.file is not None else []
-        found = [*self._overlaps.findings, *self.diskless.findings, *self._report_taints()]
+        found = [*self._reporter.overlaps.findings, *self.diskless.findings, *self._report_taints()]
         options = self._cluster.options() if workloads else Values({})
         others = (node for node in self._cluster_state.memberships if node != self._settings.node)
-        view = replace(self.failovers.take_view(), unheard=frozenset(self._observations.list_never_heard(others)))
+        failovers = self.failovers
+        view = self._reporter.take_view(failovers.list_open(), self._nodes.list_dead_nodes(), failovers.failed_pods)
+        view = replace(view, unheard=frozenset(self._observations.list_never_heard(others)))
         return partial(self._add_to, workloads, view, options, found)
 
     def _add_to(

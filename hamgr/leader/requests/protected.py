@@ -11,13 +11,12 @@ from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.membership import UP
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.records import Target
-from hamgr.kube.objects import name_of, uid_of
+from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.leader.requests.refusal import Refusal
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.protection import Protection
-from hamgr.protect.workloads.serving import is_serving
 from hamgr.protect.workloads.workload import Placement
 
 
@@ -62,17 +61,15 @@ def _make_target(cluster_state: ClusterState, protection: Protection, placement:
         raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
     if why := protected.contested or protected.unsynced:
         raise Refusal(f"cannot fence {placement.name}: {why}", Exit.ERROR)
-    can_stop = cluster_state.membership(node) in UP and protection.failovers.unkillable.isdisjoint(
-        map(uid_of, placement.users)
-    )
+    can_stop = cluster_state.membership(node) in UP and all(map(protection.failovers.can_kubelet_stop, placement.users))
     return replace(protection.permission.make_target(placement, protected), alive=can_stop, ordered=True)
 
 
 def sample_readiness(protection: Protection) -> list[Sample]:
     """Return for a drill whether all pods of each workload serve."""
-    samples, known = [], protection.failovers.unserving
+    samples = []
     for workload in protection.permission.catalog.list_workloads():
-        nodes = sorted(node_of(pod) for pod in workload.pods if is_serving(pod, known.dead_nodes, known.failed_pods))
+        nodes = sorted(node_of(pod) for pod in workload.pods if protection.failovers.is_serving(pod))
         if workload.replicas:
             samples.append(Sample(workload.id, ",".join(nodes), round(time.time(), 3), len(nodes) >= workload.replicas))
     return samples

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from math import inf
+from typing import NamedTuple
 
 import structlog
 
-from hamgr.api.codes import START_KILLED
-from hamgr.api.incident import text_of
-from hamgr.api.status import FailoverStatus, Finding
 from hamgr.cluster.cluster import Cluster
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import ClusterState
-from hamgr.fencing.fencer.records import FenceRecord, Protected
+from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.fencing.fences import Fences
 from hamgr.kube.objects import Obj, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
@@ -27,16 +24,15 @@ from hamgr.protect.failover.facts import gather_facts
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.holders import FenceLiveNode, Holders
 from hamgr.protect.failover.moves import Moves
+from hamgr.protect.failover.news import Report, RoundEnded, StepChosen
+from hamgr.protect.failover.outage_check import OutageCheck
+from hamgr.protect.failover.outage_record import OutageRecords
 from hamgr.protect.failover.permission import Permission
-from hamgr.protect.failover.steps import Facts, Fence, Phase, Step, choose_step
-from hamgr.protect.reports.journal import Journal
-from hamgr.protect.reports.outages import Outages
-from hamgr.protect.reports.view import FailoverView, ObservedOutage
+from hamgr.protect.failover.steps import Facts, Fence, Step, choose_step
 from hamgr.protect.sick.symptoms import Cause
 from hamgr.protect.watch.kube_reports import KubeReports
 from hamgr.protect.watch.service_watch import FIRST_START_S, ServiceWatch
-from hamgr.protect.workloads.replacement import report_contest
-from hamgr.protect.workloads.serving import Unserving
+from hamgr.protect.workloads.serving import is_serving
 from hamgr.protect.workloads.workload import Placement, Workload
 
 _PAUSE_PER_WORK = 4  # so that hundreds of failovers leave most of the control thread to the fences
@@ -44,8 +40,21 @@ _PAUSE_PER_WORK = 4  # so that hundreds of failovers leave most of the control t
 log = structlog.get_logger(__name__)
 
 
+class _Result(NamedTuple):
+    """What one failover's step asks of others.
+
+    subjects: the objects whose Events would explain its wait.
+    asked: the UID of a pod that is to be moved unless its server answers, or "".
+    unkillable: the UID of a pod that its kubelet cannot end, or "".
+    """
+
+    subjects: Sequence[Obj] = ()
+    asked: str = ""
+    unkillable: str = ""
+
+
 class Failovers:
-    """Used by the control thread alone."""
+    """Used by the control thread alone, except for `is_serving`."""
 
     def __init__(
         self,
@@ -53,8 +62,6 @@ class Failovers:
         cluster: Cluster,
         cluster_state: ClusterState,
         observations: NodeObservations,
-        recorder: EventRecorder,
-        rehearsed: dict[str, tuple[Finding, ...]],
         store_delay_s: Callable[[], float],
         clock: Callable[[], float],
         now: Callable[[], float],
@@ -62,7 +69,7 @@ class Failovers:
         fence_live_node: FenceLiveNode,
         nodes: NodeMonitor,
         permission: Permission,
-        journal: Journal,
+        report: Report,
         mover: DiskMover,
         reports: KubeReports,
         watch: ServiceWatch,
@@ -79,7 +86,7 @@ class Failovers:
         self._permission = permission
         self._fence_live_node = fence_live_node
         self._catalog = catalog = permission.catalog
-        self._journal = journal
+        self._report = report
         self._mover = mover
         self._reports = reports
         self._diskless = diskless
@@ -87,25 +94,33 @@ class Failovers:
         self._moves = Moves(
             settings, cluster, cluster_state, observations, clock, now, fences, permission, self._watch, reports
         )
-        self._outages = Outages(observations, recorder, rehearsed, now, catalog, journal, self._watch)
+        self._records = OutageRecords(cluster_state.outages)
+        self._check = OutageCheck(catalog.cache, watch, self._records, report)
         self._open: dict[str, list[Failover]] = {}  # by workload; a StatefulSet may lose several nodes
-        for failover in journal.restore(recorder.workload_events):
+        for failover in self._records.restore():
             self._open.setdefault(failover.workload, []).append(failover)
         self._latest: dict[str, FenceRecord] = {}  # the leader takes a fence's progress only between two plans
         self._next_pods: dict[tuple[str, str], Obj | None] = {}  # by workload and lost node
         self._due_at = -inf
-        self._asked: set[str] = set()  # the UIDs of the pods that are to be moved unless their servers answer
-        self._unsure: set[str] = set()  # the workloads that may serve again, for all that hamgr can tell
+        self._unkillable: frozenset[str] = frozenset()  # the UIDs of the pods that their kubelet cannot end
+        self._dead_nodes: frozenset[str] = frozenset()
+        self.failed_pods: frozenset[str] = frozenset()  # the UIDs of the Ready pods that do not serve
         self.acquitted_nodes: set[str] = set()
-        self.unkillable: set[str] = set()  # the UIDs of the pods that their kubelet cannot end
-        self.unserving = Unserving()
 
     @property
     def are_running(self) -> bool:
-        return any(not each.is_observed for each in self._list_open())
+        return any(not each.is_observed for each in self.list_open())
 
-    def _list_open(self) -> list[Failover]:
+    def list_open(self) -> list[Failover]:
         return [each for own in self._open.values() for each in own]
+
+    def is_serving(self, pod: Obj) -> bool:
+        """As of the last round."""
+        return is_serving(pod, self._dead_nodes, self.failed_pods)
+
+    def can_kubelet_stop(self, pod: Obj) -> bool:
+        """If it cannot, an operator's fence need not wait for the pod's grace period."""
+        return uid_of(pod) not in self._unkillable
 
     def list_waiting_pods(self) -> list[Obj]:
         """Return the next pods that have a node and have not run.
@@ -157,10 +172,10 @@ class Failovers:
         has_changed = self._observe_outages(holders)
         has_changed |= self._advance_all(holders)
         try:
-            self._moves.leave_unready_nodes(holders, self._list_open())
+            self._moves.leave_unready_nodes(holders, self.list_open())
         except Exception:  # one odd object must not stop the failovers
             log.exception("unready_nodes_not_checked")
-        self._share_results(holders)
+        self._end_round(holders)
         self._due_at = self._clock() + _PAUSE_PER_WORK * max(self._clock() - began - 0.01, 0.0)
         return has_changed
 
@@ -200,7 +215,7 @@ class Failovers:
                 same.claims.update(found.claims)
             else:
                 self._open[name] = [*own, new]
-                self._outages.record_interruption(new, found)
+                self._check.begin_interruption(new, found)
                 has_begun = True
         return has_begun or before != (watch.failed_pods, watch.starts, watch.findings)
 
@@ -209,47 +224,38 @@ class Failovers:
         if holders.find_placement(failover) is not None:
             return True
         namespace = failover.workload.partition("/")[0]
-        neighbors = (each for each in self._list_open() if each.workload.partition("/")[0] == namespace)
+        neighbors = (each for each in self.list_open() if each.workload.partition("/")[0] == namespace)
         return any(each.claims & failover.claims for each in neighbors)
 
     def _advance_all(self, holders: Holders) -> bool:
         """Return whether the status has changed."""
-        self.unkillable.clear()
-        self._asked.clear()
-        was_unsure = self._unsure
-        self._unsure = set()
-        subjects = []
+        results = []
         has_changed = False
-        for failover in self._list_open():
+        for failover in self.list_open():
             before = _summarize(failover)
             try:
-                subjects += self._advance_one(failover, holders)
+                results.append(self._advance_one(failover, holders))
             except Exception:  # one odd object must not stop the other failovers
                 log.exception("failover_step_failed", workload=failover.workload)
             has_changed |= before != _summarize(failover)
-        self._reports.follow(subjects)
-        return has_changed or was_unsure != self._unsure
+        self._reports.follow([subject for each in results for subject in each.subjects])
+        self._watch.ask(frozenset(each.asked for each in results if each.asked))
+        self._unkillable = frozenset(each.unkillable for each in results if each.unkillable)
+        return has_changed
 
-    def _share_results(self, holders: Holders) -> None:
-        """Hand this round's findings to the ledgers, and to the threads that dial pods and serve drills."""
-        failovers = self._list_open()
-        down: dict[str, set[str]] = {}
-        failed_pods = set(self._watch.failed_pods)
-        for failover in failovers:
-            failed_pods |= failover.unserving
-            if failover.is_down:
-                down.setdefault(failover.workload, set()).update(failover.list_ledgers())
-        self._watch.ledgers.advance(down)
-        self._watch.ask(frozenset(self._asked))
-        self.unserving.dead_nodes = holders.dead_nodes
-        self.unserving.failed_pods = frozenset(failed_pods)
+    def _end_round(self, holders: Holders) -> None:
+        failovers = self.list_open()
+        self._watch.last_runs.forget_unprotected()
+        self._report(RoundEnded(failovers))
+        self._watch.last_runs.save()
+        self._dead_nodes = holders.dead_nodes
+        self.failed_pods = frozenset(self._watch.failed_pods).union(*(each.unserving for each in failovers))
         self.acquitted_nodes = self._moves.list_acquitted_nodes(failovers, holders.records)
         self._next_pods = {each: pod for each, pod in self._next_pods.items() if each[0] in self._open}
 
     # --- one failover ------------------------------------------------------------------------------------------------
 
-    def _advance_one(self, failover: Failover, holders: Holders) -> list[Obj]:
-        """Return the objects whose Events would explain its wait."""
+    def _advance_one(self, failover: Failover, holders: Holders) -> _Result:
         workload = self._catalog.find_workload(failover.workload)
         taking = [each for each in holders.records if any(one.name == failover.workload for one in each.protected)]
         held = holders.find_placement(failover)
@@ -258,14 +264,14 @@ class Failovers:
             failover.is_observed = False
             failover.is_planned = False
 
-        self._outages.follow(failover, workload, holders, taking, self._open[failover.workload])
+        self._check.update(failover, workload, holders, taking, self._open[failover.workload])
         # A workload that serves, or is scaled down, may still have a disk to free on a dead node.
         if workload is None or not (failover.is_down or held):
             self._end(failover)
-            return []
+            return _Result()
         if self._diskless and not failover.claims:
             self._record_step(failover, workload, self._diskless.choose_step(workload))
-            return []
+            return _Result()
 
         live = None if held else self._moves.find_placement(failover, workload)
         facts = self._gather_facts(failover, workload, holders, taking, held or live, is_held=held is not None)
@@ -280,9 +286,7 @@ class Failovers:
         if step.disk_actions and facts.pod is not None and not failover.is_observed:
             self._mover.move(failover, node_of(facts.pod), step.disk_actions)
 
-        subjects = [facts.pod or workload.obj] if step.wants_report else []
-        patient = _get_patient(facts)
-        return [*subjects, patient] if patient and has_run(patient) else subjects
+        return _sum_up(facts, step, workload)
 
     def _needs_fence(self, failover: Failover, held: Placement | None, taking: list[FenceRecord]) -> bool:
         """Return whether it is on a dead node or has been fenced, so that hamgr does more than observe."""
@@ -327,7 +331,7 @@ class Failovers:
         """Two facts are costly, so each is gathered only if the step that was chosen without it depends on it."""
         step = choose_step(facts)
         if step.fence is Fence.SICK and step.fault and live:
-            hold = self._moves.explain_hold(failover, live, step.fault, holders, self._list_open())
+            hold = self._moves.explain_hold(failover, live, step.fault, holders, self.list_open())
             facts = replace(facts, move_hold=hold)
             step = choose_step(facts)
         if step.disk_actions and facts.may_attach and holders.is_contested(failover, workload):
@@ -335,20 +339,13 @@ class Failovers:
         return step
 
     def _note_pods(self, failover: Failover, facts: Facts, step: Step, held: Placement | None) -> None:
-        """Note where the failover is now, and which pods others have to pull an image for, dial, or not wait for."""
+        """Note where the failover is now, and which pod waits to start."""
         patient = _get_patient(facts)
         failover.node = held.node if held else node_of(patient or facts.pod or {})
         if step.fence is not None:
             failover.is_observed = False
         if not failover.is_observed:
             self._next_pods[failover.workload, failover.source] = facts.pod if failover.is_down else None
-        fault = step.fault
-        if patient is None or fault is None:
-            return
-        if fault.is_due and not fault.can_stop_pod:  # an operator's fence need not wait for its grace period
-            self.unkillable.add(uid_of(patient))
-        if fault.cause is not Cause.WORKLOAD and (fault.is_due or fault.awaits_dial):  # an answer forbids the move
-            self._asked.add(uid_of(patient))
 
     def _record_step(self, failover: Failover, workload: Workload, step: Step) -> None:
         now = self._now()
@@ -357,48 +354,14 @@ class Failovers:
         has_gone_wrong = failover.is_planned and (has_fault or now - failover.began >= FIRST_START_S)
         if has_gone_wrong:
             failover.is_planned = False
-        if not failover.is_down:
-            return
-        if has_gone_wrong:
-            self._outages.note_fault(failover)
-        bounds = self._outages.measure(failover)
-        self._journal.record_step(failover, workload, has_gone_wrong=has_gone_wrong, bounds=bounds)
-        if killed := _report_killed_start(failover):
-            self._journal.record_killed_start(failover, workload, killed.text, bounds)
-        self._journal.save(failover)
-        if self._outages.is_in_doubt(failover):
-            self._unsure.add(failover.workload)
+        if failover.is_down:
+            self._report(StepChosen(failover, workload, has_gone_wrong))
+            self._records.save(failover)
 
     def _end(self, failover: Failover) -> None:
         self._open[failover.workload].remove(failover)
         if not self._open[failover.workload]:
             del self._open[failover.workload]
-
-    def take_view(self) -> FailoverView:
-        running: dict[str, list[tuple[str, FailoverStatus]]] = {}
-        observed: dict[str, list[ObservedOutage]] = {}
-        for failover in self._list_open():
-            step = failover.step
-            if failover.is_down and failover.is_observed:
-                outage = ObservedOutage(failover.node, step.reason, failover.is_planned, frozenset(failover.claims))
-                observed.setdefault(failover.workload, []).append(outage)
-            elif failover.is_down:
-                state = FailoverStatus(str(step.phase), step.reason, text_of(failover.account.phase_since))
-                running.setdefault(failover.workload, []).append((failover.node or failover.source, state))
-        down = {*running, *observed}
-        return FailoverView(
-            dead_nodes=self._nodes.list_dead_nodes(),
-            running=running,
-            last=dict(self._journal.last),
-            contests=tuple(filter(None, map(_report_contest, self._list_open()))),
-            observed=observed,
-            failed_pods=self.unserving.failed_pods,
-            doubts=tuple(each for each in self._watch.findings if each.resource not in down),
-            starts=self._watch.starts,
-            killed_starts=tuple(filter(None, map(_report_killed_start, self._list_open()))),
-            unsure=frozenset(self._unsure),
-            last_outages=self._journal.downtimes.last,
-        )
 
 
 def _summarize(failover: Failover) -> tuple[object, ...]:
@@ -406,25 +369,19 @@ def _summarize(failover: Failover) -> tuple[object, ...]:
     return failover.is_down, failover.is_planned, failover.step.phase, failover.reason_since
 
 
+def _sum_up(facts: Facts, step: Step, workload: Workload) -> _Result:
+    subjects = [facts.pod or workload.obj] if step.wants_report else []
+    patient = _get_patient(facts)
+    if patient and has_run(patient):
+        subjects.append(patient)
+    fault = step.fault
+    if patient is None or fault is None:
+        return _Result(subjects)
+    needs_dial = fault.cause is not Cause.WORKLOAD and (fault.is_due or fault.awaits_dial)  # an answer forbids the move
+    is_unkillable = fault.is_due and not fault.can_stop_pod
+    return _Result(subjects, uid_of(patient) if needs_dial else "", uid_of(patient) if is_unkillable else "")
+
+
 def _get_patient(facts: Facts) -> Obj | None:
     """Return the pod on the live node that has the disks."""
     return facts.symptoms.pod if facts.symptoms else None
-
-
-def _report_contest(failover: Failover) -> Finding | None:
-    _, node, target = failover.judged
-    if failover.is_down and failover.step.phase is Phase.WAITING and isinstance(target, Protected) and target.contested:
-        return report_contest(failover.workload, node, target.contested)
-    return None
-
-
-def _report_killed_start(failover: Failover) -> Finding | None:
-    fault = failover.step.fault
-    if not (failover.is_down and fault and fault.probe):
-        return None
-    remedy = f"To give a start an hour, run `hamgr protect {failover.workload} --fix`"
-    if failover.workload.split("/")[1] not in ("deployment", "statefulset"):  # an operator owns the pod's template
-        setting = "failureThreshold" if fault.probe == "startup" else "initialDelaySeconds"
-        remedy = f"Raise that probe's {setting} so that it allows an hour"
-    text = f"{failover.workload} cannot finish its start: {fault.text}, so a crash recovery begins again. {remedy}"
-    return Finding(START_KILLED, text, resource=failover.workload, node=failover.node)

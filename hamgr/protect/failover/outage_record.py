@@ -1,10 +1,11 @@
-"""The stored form of an open failover, from which the next leader continues it."""
+"""Stores each failover that is down, so that the next leader can continue it."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from hamgr.api.bounds import LAST_TIME
+from hamgr.cluster.stored_map import StoredMap
 from hamgr.masking import READ
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.steps import Owner, Phase, Step
@@ -71,3 +72,34 @@ class OutageRecord:
         account.charged_until = self.charged_until
         account.watched_until = self.charged_until
         return failover
+
+
+class OutageRecords:
+    """Used by the control thread alone."""
+
+    def __init__(self, stored: StoredMap) -> None:
+        self._stored = stored
+        self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
+
+    def restore(self) -> list[Failover]:
+        """Return the failovers that the last leader has left open, oldest first."""
+        records = [self._stored.read(name, OutageRecord) for name in sorted(self._stored.names)]
+        return sorted((record.resume() for record in records if record is not None), key=lambda each: each.began)
+
+    def save(self, failover: Failover) -> None:
+        """Store an open outage, unless only time has passed."""
+        name = _name_record(failover)
+        step = failover.step
+        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.account.told_at
+        current = (*state, *sorted(failover.claims))
+        if current != self._saved.get(name):
+            self._saved[name] = current
+            self._stored.write(name, OutageRecord.of(failover))
+
+    def delete(self, failover: Failover) -> None:
+        self._stored.delete(_name_record(failover))
+        self._saved.pop(_name_record(failover), None)
+
+
+def _name_record(failover: Failover) -> str:
+    return f"{failover.workload}@{failover.source}"

@@ -13,13 +13,14 @@ that of the node on which the next pod fails to start.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 
 from hamgr.kube.objects import Obj, listed_in, name_of
 from hamgr.kube.pods import PodState, explain_unschedulable, has_run, judge_pod, node_of
 from hamgr.kube.volumes import Attachment, Volume
 from hamgr.protect.sick.symptoms import Cause, Fault, Symptoms, diagnose
+from hamgr.protect.watch.kube_reports import KubeReport
 
 _CONTROLLER_PATIENCE_S = 2.0  # an attach-detach controller that is not pausing has acted by then
 _SECURING = "hamgr is making sure that nothing writes on {}"
@@ -94,15 +95,6 @@ class Holder:
 
 
 @dataclass(frozen=True, slots=True)
-class KubeReport:
-    """The latest Event about the next pod, or about the controller that should create it."""
-
-    reason: str = ""
-    message: str = ""
-    is_warning: bool = False
-
-
-@dataclass(frozen=True, slots=True)
 class Facts:
     """pod: the next one, or the old one if its node is back. why_no_pod: what its controller says.
     is_old_node_gone: without the Node, the attach-detach controller needs up to a minute to notice a detach.
@@ -117,7 +109,7 @@ class Facts:
     disks: tuple[Disk, ...] = ()
     pod: Obj | None = None
     why_no_pod: str = ""
-    report: KubeReport = KubeReport()
+    report: KubeReport = field(default_factory=KubeReport)
     is_old_node_gone: bool = False
     may_attach: bool = False
     unchanged_s: float = 0.0

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from hamgr.api.bounds import NOTICE_S, find_last_service
 from hamgr.api.incident import seconds
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.fencing.fencer.reasons import SICK_NODE
-from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.kube.objects import NODE, Obj, uid_of
 from hamgr.kube.pods import has_run, is_of_job, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protect.failover.failover import Failover
-from hamgr.protect.failover.holders import Holders, Loss
+from hamgr.protect.failover.holders import Loss
+from hamgr.protect.failover.news import WentDown
 from hamgr.protect.reports import spans as _spans
+from hamgr.protect.reports.ledgers import Ledgers
+from hamgr.protect.watch.last_runs import list_known_users
 from hamgr.protect.watch.outage_start import OutageStart, find_outage_start
 from hamgr.protect.watch.service_watch import ServiceWatch
 from hamgr.protect.workloads.catalog import Catalog
@@ -40,45 +42,25 @@ class Beginning(NamedTuple):
 class Beginnings:
     """Used by the control thread alone."""
 
-    def __init__(self, recorder: EventRecorder, catalog: Catalog, watch: ServiceWatch) -> None:
+    def __init__(self, recorder: EventRecorder, catalog: Catalog, ledgers: Ledgers, watch: ServiceWatch) -> None:
         self._recorder = recorder
         self._cache = catalog.cache
+        self._ledgers = ledgers
         self._watch = watch
-        self._ledgers = watch.ledgers
 
-    def find(
-        self,
-        failover: Failover,
-        workload: Workload,
-        holders: Holders,
-        taking: list[FenceRecord],
-        siblings: Collection[Failover],
-    ) -> Beginning:
-        """Return why and since when the workload is down. This may correct the failover's source."""
-        is_node_lost = failover.source in holders.losses
-        if is_node_lost and (node := self._find_true_source(failover, workload, siblings)):
-            failover.source = node
-            failover.account.fenced_at = None
-        for record in taking:
+    def find(self, news: WentDown) -> Beginning:
+        """Return why and since when the workload is down."""
+        failover = news.failover
+        for record in news.fences:
             if record.reason.code == SICK_NODE and failover.is_recent(record):
                 start = OutageStart(round(record.started_at, 3), "its move began", False)
                 return Beginning(str(record.reason.data["why"]), start, True)
 
-        if failover.source in holders.losses:
-            cause = _CAUSES[holders.losses[failover.source]]
+        if news.loss is not None:
+            cause = _CAUSES[news.loss]
         else:
-            cause = "its pod on {} has stopped serving" if is_node_lost else "its pod on {} is fenced"
-        return Beginning(cause.format(failover.source), self._find_start(failover, workload), is_node_lost)
-
-    def _find_true_source(self, failover: Failover, workload: Workload, siblings: Collection[Failover]) -> str:
-        """A lost node that had only a waiting pod is not the cause. Return the last server's node then, else ""."""
-        for pod in self._ledgers.list_known_users(workload.namespace, failover.claims):
-            if node_of(pod) == failover.source and has_run(pod):
-                return ""
-        last = self._watch.get_last_servers(workload.id)
-        nodes = {node_of(last[claim]) for claim in failover.claims & last.keys()}
-        has_own_failover = any(each.source in nodes for each in (failover, *siblings))
-        return "" if has_own_failover else min(nodes, default="")
+            cause = "its pod on {} has stopped serving" if news.has_lost_node else "its pod on {} is fenced"
+        return Beginning(cause.format(failover.source), self._find_start(failover, news.workload), news.has_lost_node)
 
     def _find_start(self, failover: Failover, workload: Workload) -> OutageStart | None:
         node = self._cache.get(NODE, failover.source) or self._cache.last_seen(NODE, failover.source)
@@ -94,7 +76,7 @@ class Beginnings:
         """Return the pods that most likely served until the outage."""
         known: Sequence[Obj] = workload.pods
         if failover.claims:
-            known = self._ledgers.list_known_users(workload.namespace, failover.claims)
+            known = list_known_users(self._cache, workload.namespace, failover.claims)
         ran = [pod for pod in known if node_of(pod) == failover.source and has_run(pod) and not is_of_job(pod)]
         if still_ready := [pod for pod in ran if is_ready(pod) and pod in workload.pods]:
             return still_ready

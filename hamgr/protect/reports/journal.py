@@ -1,8 +1,8 @@
-"""Writes outages to the store, the event log and Kubernetes' Events, and restores them for a new leader."""
+"""Words outages, and writes them to the event log, the list of downtimes and Kubernetes' Events."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -10,7 +10,7 @@ from typing import Any
 from hamgr.api.bounds import Bounds
 from hamgr.api.codes import START_KILLED
 from hamgr.api.downtimes import Downtime
-from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
+from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus, Finding
 from hamgr.cluster.cluster import Cluster
@@ -20,7 +20,6 @@ from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
 from hamgr.protect.failover.failover import Failover
-from hamgr.protect.failover.outage_record import OutageRecord
 from hamgr.protect.failover.steps import Fence
 from hamgr.protect.reports.downtimes import Downtimes
 from hamgr.protect.workloads.catalog import Catalog
@@ -50,36 +49,11 @@ class Journal:
         self._tell = tell
         self.last: dict[str, FailoverStatus] = {}
         self.downtimes = Downtimes(cluster_state, now)
-        self._stored = cluster_state.outages
-        self._saved: dict[str, object] = {}  # by record: the values whose change needs a new write
-
-    def restore(self, events: Iterable[Event]) -> list[Failover]:
-        """Return the open outages, oldest first, and remember each workload's last failover."""
-        begun: dict[str, None] = {}  # the names of the records, in the order of the log
-        for event in events:
-            source = str(event.data.get("source", event.node))
-            name = f"{event.resource}@{source}"
-            if event.code != WORKLOAD_UP:
-                begun[name] = None
-                continue
-            begun.pop(name, None)
-            with suppress(ValueError):  # somebody has edited the log
-                if not event.data.get("observed"):
+        for event in recorder.workload_events:
+            if event.code == WORKLOAD_UP and not event.data.get("observed"):
+                source = str(event.data.get("source", event.node))
+                with suppress(ValueError):  # somebody has edited the log
                     self._remember(event.resource, seconds(event.at), source, event.node)
-
-        names = [*begun, *sorted(self._stored.names - begun.keys())]
-        records = [self._stored.read(name, OutageRecord) for name in names]
-        return [record.resume() for record in records if record is not None]
-
-    def save(self, failover: Failover) -> None:
-        """Store an open outage, unless only time has passed."""
-        name = _name_record(failover)
-        step = failover.step
-        state = step.phase, step.owner, failover.is_observed, failover.is_planned, failover.account.told_at
-        current = (*state, *sorted(failover.claims))
-        if current != self._saved.get(name):
-            self._saved[name] = current
-            self._stored.write(name, OutageRecord.of(failover))
 
     def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
         """start: what is known of the outage's beginning."""
@@ -149,8 +123,6 @@ class Journal:
         """node: where it serves; empty if it is not wanted any more."""
         name = failover.workload
         source = failover.source
-        self._stored.delete(_name_record(failover))
-        self._saved.pop(_name_record(failover), None)
         if not node:
             note = Note("FailoverEnded", f"{name} was scaled down, deleted or unprotected", "Normal")
         elif node == source or failover.is_observed:
@@ -204,7 +176,3 @@ def _describe_step(failover: Failover, bounds: Bounds | None) -> dict[str, Any]:
         "spent": dict(failover.account.spent),
     }
     return data | {"outage": bounds.to_value()} if bounds else data
-
-
-def _name_record(failover: Failover) -> str:
-    return f"{failover.workload}@{failover.source}"

@@ -5,49 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from hamgr.api.bounds import LAST_TIME
-from hamgr.api.incident import text_of
-from hamgr.kube.nodes import condition
-from hamgr.kube.objects import Obj, name_of, uid_of
-from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import node_of
 from hamgr.protect.reports.spans import Seen, Span, has_outage, measure_outage
-from hamgr.protect.reports.writers import Writer, read_creation
-from hamgr.protect.workloads.servers import count_restarts, list_servers
+from hamgr.protect.reports.writers import Writer
+from hamgr.protect.watch.last_runs import Run
 
 _MOST_SETTLED = 8
 _SHORT_UID = 13
-
-
-@dataclass(frozen=True, slots=True)
-class Run:
-    """A time in which one pod was Ready without a break."""
-
-    pod: str
-    uid: str
-    node: str
-    restarts: int
-    created_at: int
-    ready_at: int
-
-    @classmethod
-    def of(cls, pod: Obj) -> Run:
-        starts = (each.running_since or 0.0 for each in list_servers(pod))
-        ready_at = max([parse_time(condition(pod, "Ready").get("lastTransitionTime")), *starts])
-        return cls(name_of(pod), uid_of(pod), node_of(pod), count_restarts(pod), int(read_creation(pod)), int(ready_at))
-
-    def make_pod(self, namespace: str, claims: list[str]) -> Obj:
-        """Return a stand-in for its pod, for a daemon that has never seen that pod."""
-        created = text_of(self.created_at)
-        metadata = {"name": self.pod, "namespace": namespace, "uid": self.uid, "creationTimestamp": created}
-        volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": claim}} for claim in claims if claim]
-        return {"metadata": metadata, "spec": {"nodeName": self.node, "volumes": volumes}, "status": {}}
 
 
 @dataclass(slots=True)
 class Ledger:
     """A workload without a disk has one too, without writers. Times are seconds since the epoch.
 
-    run: the last one that served. By it, a new leader notices an outage that no leader saw begin.
+    run: the last one that served, copied from `LastRuns`.
     spans: since the end of the last outage. writers: the pods that may still write, oldest first.
     interrupted: the UID of the pod that served until the present outage, or "" if that is unknown.
     settled: the last pods that have left `writers`. The watch cache remembers them, but not the proof of their end.

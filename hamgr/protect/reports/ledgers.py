@@ -1,9 +1,9 @@
-"""Keeps the ledgers of all protected claims: loads them, follows their pods, and stores what has changed."""
+"""Keeps the ledgers of all protected claims: loads them, follows their pods, and has the changes stored."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import asdict, dataclass, replace
 from math import inf
 
 import structlog
@@ -12,22 +12,22 @@ from hamgr.api.events import TWO_SERVERS
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.state import ClusterState
 from hamgr.kube.nodes import boot_id, ready
-from hamgr.kube.objects import NODE, POD, PVC, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, PVC, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.takers import allows_sharing, is_exclusive
 from hamgr.kube.volumes import attachment_of, claims_of, written_claims
 from hamgr.kube.workloads import find_parent
 from hamgr.nodes.observations import NodeObservations
-from hamgr.protect.reports.ledger import Ledger, Run
+from hamgr.protect.reports.ledger import Ledger
 from hamgr.protect.reports.spans import Seen, Span
-from hamgr.protect.reports.writers import Writer, measure_shared_s, read_creation
+from hamgr.protect.reports.writers import Writer, measure_shared_s
+from hamgr.protect.watch.last_runs import WATCHED, LastRuns, Run, find_pod, list_known_users, read_creation
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 
 _KILL_MARGIN_S = 30.0  # after a pod's grace period, for a busy kubelet to notice the deletion and for SIGKILL to work
 _LOOK_EVERY_S = 1.0  # at a pod that is not the server; its end need not change the workload
 _MOST_WRITERS = 50  # in one outage, as when each new pod is evicted; one takes about 200 bytes of the store
-_WATCHED = "watched"  # the name of one more record; that of a workload has slashes
 
 log = structlog.get_logger(__name__)
 
@@ -43,7 +43,7 @@ class _Watched:
 
 
 class Ledgers:
-    """Used by the control thread alone. A workload's ledgers are stored together, and only when they have changed."""
+    """Used by the control thread alone. `LastRuns` stores a workload's ledgers beside its runs."""
 
     def __init__(
         self,
@@ -53,6 +53,7 @@ class Ledgers:
         clock: Callable[[], float],
         now: Callable[[], float],
         catalog: Catalog,
+        last_runs: LastRuns,
     ) -> None:
         self._observations = observations
         self._recorder = recorder
@@ -60,13 +61,14 @@ class Ledgers:
         self._now = now
         self._catalog = catalog
         self._cache = catalog.cache
+        self._last_runs = last_runs
         self._stored = cluster_state.ledgers
         self._loaded: dict[str, dict[str, Ledger]] = {}  # by workload and claim
+        self._copied: dict[str, Mapping[str, Run]] = {}  # by workload: the runs that its ledgers have
         self._touched: set[str] = set()  # the workloads whose ledgers may have changed in this round
         self._unsettled: set[str] = set()  # those with a writer besides the server, or with an outage
         self._looked_at = -inf
-        self._workloads: list[Workload] | None = None
-        watched = self._stored.read(_WATCHED, _Watched)
+        watched = self._stored.read(WATCHED, _Watched)
         self.watched_until = min(watched.until, now()) if watched else 0.0
 
     def get(self, workload: str, claim: str) -> Ledger:
@@ -75,45 +77,29 @@ class Ledgers:
 
     def _open(self, workload: str) -> dict[str, Ledger]:
         self._touched.add(workload)
+        runs = self._last_runs.get(workload)
         if workload not in self._loaded:
             record = self._stored.read(workload, _Record)
             self._loaded[workload] = record.claims if record else {}
-        return self._loaded[workload]
+        ledgers = self._loaded[workload]
+        if runs is not self._copied.get(workload):
+            self._copied[workload] = runs
+            self._copy_runs(ledgers, runs)
+        return ledgers
 
-    def note_watching(self) -> None:
-        """Store that the open outages have lasted until now. A pod that stays Ready tells the next leader nothing."""
-        self.watched_until = round(self._now(), 3)
-        self._stored.write(_WATCHED, _Watched(self.watched_until))
-
-    # --- servers -----------------------------------------------------------------------------------------------------
-
-    def list_runs(self, workload: Workload) -> Iterator[tuple[str, Run, Obj]]:
-        """Yield each claim with the run that last served it, and the last known state of that pod."""
-        ledgers = self._open(workload.id)
-        for claim, ledger in ledgers.items():
-            if (run := ledger.run) is not None:
-                claims = [name for name, other in ledgers.items() if other.run == run]
-                pod = self.find_pod(workload.namespace, run.pod, run.uid)
-                yield claim, run, pod or run.make_pod(workload.namespace, claims)
-
-    def note_runs(self, workload: str, runs: Mapping[str, Run]) -> None:
-        """runs: the last one of each claim that should be served."""
-        ledgers = self._open(workload)
+    def _copy_runs(self, ledgers: dict[str, Ledger], runs: Mapping[str, Run]) -> None:
         for claim in sorted({*ledgers, *runs}):
-            ledger = self.get(workload, claim)
+            ledger = ledgers.setdefault(claim, Ledger())
             ledger.run = runs.get(claim)
             if ledger.run is not None and not ledger.spans:
                 ledger.spans = [Span(Seen.SERVING, round(self._now(), 3))]
 
-    # --- writers -----------------------------------------------------------------------------------------------------
+    def note_watching(self) -> None:
+        """Store that the open outages have lasted until now. A pod that stays Ready tells the next leader nothing."""
+        self.watched_until = round(self._now(), 3)
+        self._stored.write(WATCHED, _Watched(self.watched_until))
 
-    def list_known_users(self, namespace: str, claims: Collection[str]) -> list[Obj]:
-        """Return the pods that mount the claims, and the last states of the deleted ones that the cache remembers."""
-        users = []
-        for pod in (*self._cache.list(POD, namespace), *self._cache.list_departed(POD)):
-            if namespace_of(pod) == namespace and any(claim in claims for claim in claims_of(pod)):
-                users.append(pod)
-        return users
+    # --- writers -----------------------------------------------------------------------------------------------------
 
     def note_overlap(self, workload: str, claim: str) -> None:
         self.get(workload, claim).note_overlap(self._now())
@@ -132,7 +118,7 @@ class Ledgers:
         since = max(since, ledger.pruned_at)
         present = set(map(uid_of, workload.pods))
         users = []
-        for pod in self.list_known_users(workload.namespace, (claim,)):
+        for pod in list_known_users(self._cache, workload.namespace, (claim,)):
             is_finished_backup = is_of_job(pod) and has_ended(pod)
             if uid_of(pod) in present or (read_creation(pod) >= since and not is_finished_backup):
                 users.append(pod)
@@ -157,7 +143,7 @@ class Ledgers:
 
     def _update_writers(self, namespace: str, ledger: Ledger) -> None:
         for at, writer in enumerate(ledger.writers):
-            if pod := self.find_pod(namespace, writer.name, writer.uid):
+            if pod := find_pod(self._cache, namespace, writer.name, writer.uid):
                 writer = writer.update(pod)
             node = self._cache.get(NODE, writer.node) or {}
             if self._exists(namespace, writer):  # a pod that exists starts again after a reboot
@@ -180,18 +166,11 @@ class Ledgers:
         pod = self._cache.get(POD, writer.name, namespace)
         return pod is not None and uid_of(pod) == writer.uid
 
-    def find_pod(self, namespace: str, name: str, uid: str) -> Obj | None:
-        """Return the pod, or its last state if it was deleted and the cache remembers it."""
-        for pod in (self._cache.get(POD, name, namespace), self._cache.last_seen(POD, name, namespace)):
-            if pod is not None and uid_of(pod) == uid:
-                return pod
-        return None
-
     # --- the end of a round ------------------------------------------------------------------------------------------
 
     def advance(self, down: Mapping[str, Collection[str]]) -> None:
-        """Settle what is over, and store the changes. down: by workload, the claims that have an open outage."""
-        self._retire_unprotected()
+        """Settle what is over, and hand in the changes. down: by workload, the claims that have an open outage."""
+        self._touched |= self._last_runs.noted
         if self._clock() - self._looked_at >= _LOOK_EVERY_S:
             self._looked_at = self._clock()
             self._touched |= self._unsettled
@@ -201,15 +180,6 @@ class Ledgers:
             except Exception:  # one odd object must not stop the other ledgers
                 log.exception("ledger_not_updated", workload=name)
         self._touched.clear()
-
-    def _retire_unprotected(self) -> None:
-        protected = self._catalog.list_workloads()
-        if protected is self._workloads:
-            return
-        self._workloads = protected
-        stored = {*self._stored.names, *self._loaded} - {_WATCHED}
-        for name in sorted(stored - {each.id for each in protected}):
-            self.note_runs(name, {})
 
     def _advance_workload(self, name: str, down: Collection[str]) -> None:
         ledgers = self._open(name)
@@ -232,11 +202,10 @@ class Ledgers:
             self._unsettled.add(name)
         else:
             self._unsettled.discard(name)
-        if ledgers:
-            self._stored.write(name, _Record(ledgers))
-        else:
-            self._stored.delete(name)
+        self._last_runs.attach_ledgers(name, {claim: asdict(ledger) for claim, ledger in ledgers.items()})
+        if not ledgers:
             del self._loaded[name]
+            del self._copied[name]
 
     def _is_worth_keeping(self, namespace: str, claim: str, ledger: Ledger, workload: Workload | None) -> bool:
         """A doubt about a claim that nothing serves must outlast a scale to zero, or a label that is gone a while."""

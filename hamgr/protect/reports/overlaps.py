@@ -17,9 +17,7 @@ from hamgr.protect.workloads.workload import Workload
 class Overlaps:
     """Used by the control thread alone."""
 
-    def __init__(
-        self, catalog: Catalog, journal: Journal, note_in_ledger: Callable[[str, str], None] | None = None
-    ) -> None:
+    def __init__(self, catalog: Catalog, journal: Journal, note_in_ledger: Callable[[str, str], None]) -> None:
         """note_in_ledger: takes the workload and the claim of each new overlap."""
         self._catalog = catalog
         self._journal = journal
@@ -43,8 +41,7 @@ class Overlaps:
                 if finding in before:
                     continue
                 self._journal.record_overlap(workload, finding.text)
-                if self._note_in_ledger is not None:
-                    self._note_in_ledger(workload.id, claim)
+                self._note_in_ledger(workload.id, claim)
         return self.findings != before
 
     def _report(self, workload: Workload) -> Iterator[tuple[str, Finding]]:

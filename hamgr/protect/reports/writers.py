@@ -15,6 +15,7 @@ from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.kube.objects import Obj, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of, has_ended, node_of
+from hamgr.protect.watch.last_runs import read_creation
 from hamgr.protect.workloads.servers import list_servers
 
 
@@ -125,7 +126,3 @@ def _is_fenced_in_time(writer: Writer, writers: Sequence[Writer], fence: FenceRe
 def _list_successors(writer: Writer, writers: Sequence[Writer]) -> list[Writer]:
     later = writers[writers.index(writer) + 1 :]
     return [each for each in later if writer.shares_slot(each)]
-
-
-def read_creation(pod: Obj) -> float:
-    return parse_time(pod["metadata"].get("creationTimestamp"))

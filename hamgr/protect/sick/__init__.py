@@ -1,1 +1,1 @@
-"""Diagnoses a workload that is down on a live node, and moves it if another node would help."""
+"""Diagnoses a workload that is down on a live node, and keeps new pods off a node that is broken."""

@@ -4,19 +4,28 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from math import inf
 
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import EVENT, Obj, namespace_of, revision_of, uid_of
 from hamgr.kube.pod_events import PodEvent, read_message
-from hamgr.protect.failover.steps import KubeReport
 from hamgr.threads.chore import Chore
 
 _IDLE_S = 60.0
 _BUSY_S = 0.25  # between two requests, however many pods wait
 _FIRST_S, _SHARE, _LONGEST_S = 0.5, 0.1, 10.0  # the pause for one object grows with its wait
 _OUTDATED = ("FailedScheduling", "FailedAttachVolume")  # once the disk is attached; hamgr sees both without Events
+
+
+@dataclass(frozen=True, slots=True)
+class KubeReport:
+    """The latest Event about the next pod, or about the controller that should create it."""
+
+    reason: str = ""
+    message: str = ""
+    is_warning: bool = False
 
 
 class KubeReports(Chore):

@@ -9,7 +9,6 @@ from math import inf
 import structlog
 
 from hamgr.api.status import Finding
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.state import ClusterState
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import STATEFUL_SET, Obj, is_terminating, name_of, uid_of
@@ -18,14 +17,11 @@ from hamgr.kube.pods import PodState, is_of_job, judge_pod, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
 from hamgr.nodes.observations import NodeObservations
-from hamgr.protect.failover.failover import NO_CLAIM
-from hamgr.protect.reports.ledger import Run
-from hamgr.protect.reports.ledgers import Ledgers
-from hamgr.protect.reports.writers import read_creation
 from hamgr.protect.sick.node_faults import find_node_fault, may_be_cut_off
 from hamgr.protect.sick.symptoms import KILL_MARGIN_S
 from hamgr.protect.sightings import Sightings, name_run, name_server
 from hamgr.protect.watch.doubts import DOUBT_S, list_probe_events, report_doubts
+from hamgr.protect.watch.last_runs import LastRuns, Run, find_pod, read_creation
 from hamgr.protect.watch.outage_start import OutageStart, find_service_end
 from hamgr.protect.watch.starts import Start, find_start
 from hamgr.protect.workloads.catalog import Catalog
@@ -33,6 +29,7 @@ from hamgr.protect.workloads.servers import count_restarts, is_probed, list_serv
 from hamgr.protect.workloads.serving import is_serving
 from hamgr.protect.workloads.workload import Workload
 
+NO_CLAIM = ""  # stands for the claim of a workload without a disk, and any of its pods can serve it
 STEADY_S = 60.0  # a server that has run for so long was no part of a crash loop
 FIRST_START_S = 60.0  # a workload that was not seen serving is down after so long
 _DELETION_S = 0.5  # by then the watches show whether the workload was scaled down or deleted
@@ -91,8 +88,6 @@ class ServiceWatch:
         self,
         cluster_state: ClusterState,
         observations: NodeObservations,
-        recorder: EventRecorder,
-        clock: Callable[[], float],
         now: Callable[[], float],
         catalog: Catalog,
         sightings: Sightings,
@@ -103,7 +98,7 @@ class ServiceWatch:
         self._catalog = catalog
         self._ask_pods = ask_pods
         self.sightings = sightings
-        self.ledgers = Ledgers(cluster_state, observations, recorder, clock, now, catalog)
+        self.last_runs = LastRuns(cluster_state.ledgers, catalog)
         self._checked: tuple[object, ...] = (None,) * 6
         self._sound: dict[str, Workload] = {}  # as they were when they last served
         self._troubled: list[Workload] = []
@@ -150,7 +145,7 @@ class ServiceWatch:
 
     def _save(self, workload: str) -> None:
         runs = {claim: service.run for claim, service in self._services[workload].items() if service.run}
-        self.ledgers.note_runs(workload, runs)
+        self.last_runs.note(workload, runs)
 
     def distrust(self, pod: Obj) -> None:
         """Treat a Ready pod as down, as the last leader did, until this leader has checked it."""
@@ -338,10 +333,10 @@ class ServiceWatch:
         return interruptions
 
     def _recall_services(self, workload: Workload) -> dict[str, Service]:
-        """A new leader takes them from the ledgers."""
+        """A new leader takes them from the store."""
         if workload.id in self._services:
             return self._services[workload.id]
-        runs = self.ledgers.list_runs(workload)
+        runs = self.last_runs.list_with_pods(workload)
         return {claim: Service(pod, None, run.restarts, run=run) for claim, run, pod in runs}
 
     def _check_pods(self, workload: Workload, pods: list[Obj], dead_nodes: Collection[str]) -> None:
@@ -357,7 +352,7 @@ class ServiceWatch:
                 self.findings += report_doubts(self._observations, self._now, self.sightings, workload, pod)
 
     def _choose_server(self, users: list[Obj], last: Service | None) -> Obj | None:
-        """Return the pod that has been Ready for longest. One on a dead node counts, since `Outages` follows those."""
+        """Return the pod that has been Ready for longest. One on a dead node counts, as its failover follows it."""
         last_uid = uid_of(last.pod) if last else ""
         candidates = []
         for pod in users:
@@ -450,7 +445,7 @@ class ServiceWatch:
         """since: when the pod was found gone."""
         served = service.pod
         claims = frozenset(claims_of(served))
-        last = self.ledgers.find_pod(workload.namespace, name_of(served), uid_of(served)) or served
+        last = find_pod(self._catalog.cache, workload.namespace, name_of(served), uid_of(served)) or served
         judged = judge_pod(last)
         is_planned = judged.state is not PodState.ENDED
         why = (judged.why if last.get("status") else "") or f"pod {name_of(last)} was deleted"

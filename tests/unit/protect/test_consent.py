@@ -63,7 +63,7 @@ def cut_off():
 
 def test_without_consent_no_fence_takes_it_even_by_order(cut_off):
     assert cut_off.leader.fences.running == ()
-    ((_, state),) = cut_off.failovers.take_view().running[DB]
+    ((_, state),) = cut_off.take_view().running[DB]
     assert (state.phase, "--accept-loss" in state.reason) == ("waiting", True)
     with pytest.raises(Refusal, match="--accept-loss"):
         cut_off.find_fence_target(DB)

@@ -4,7 +4,6 @@ from copy import deepcopy
 
 import pytest
 from fixtures.protected_world import READY, ProtectedWorld
-from fixtures.supply import supply
 
 from hamgr.api.incidents import incidents
 from hamgr.fencing.fencer.reasons import reason
@@ -13,8 +12,6 @@ from hamgr.fencing.fencer.status_view import as_status
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC, STATEFUL_SET
 from hamgr.kube.takers import ANNOTATION_SHARED
 from hamgr.leader.requests.refusal import Refusal
-from hamgr.protect.reports.journal import Journal
-from hamgr.protect.reports.overlaps import Overlaps
 
 DB = "default/deployment/db"
 RUNNING, PENDING = READY | {"phase": "Running"}, {"phase": "Pending"}
@@ -166,7 +163,7 @@ def test_the_failover_waits_for_the_rollout_to_end_and_then_continues(world, old
     if old_pod == "removed":
         world.kube.remove(POD, "db-1")
     world.pass_time(60)
-    view = world.failovers.take_view()
+    view = world.take_view()
     assert (view.describe(DB).phase, world.fencer.running) == ("waiting", {})
     assert [each.code for each in view.contests] == ["disk-contested"]
     assert [each.severity for each in view.list_findings(world.catalog.find_workload(DB), world.kube)] == ["critical"]
@@ -203,10 +200,7 @@ def test_hamgr_attaches_no_disk_for_two_pods(world):
 
 @pytest.mark.parametrize("is_intended", [False, True])
 def test_two_running_pods_are_critical_and_no_incident_vouches_for_their_data(world, is_intended):
-    overlaps = Overlaps(
-        world.catalog,
-        supply(Journal, world.parts, lambda *_: None),
-    )
+    overlaps = world.reporter.overlaps
     world.labelled.change(DEPLOYMENT, "db", metadata=SHARED if is_intended else {})
     world.add_pod("db", 2, "n3", RUNNING)
     overlaps.advance()

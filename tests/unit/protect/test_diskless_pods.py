@@ -65,7 +65,7 @@ class ShopWorld(SickWorld):
         self.kube.apply(self.kube._reflectors[POD], [("DELETED", pod)])
 
     def list_outages(self):
-        return self.failovers.take_view().running.get(SHOP, [])
+        return self.take_view().running.get(SHOP, [])
 
     def read_reason(self):
         return self.list_outages()[0][1].reason

@@ -41,7 +41,7 @@ def add_lines(world, count, every_s):
         name = f"namespace-{chance.randrange(20)}/statefulset/database-{chance.randrange(1000)}"
         since, until = (round(world.time - chance.uniform(*ago_s), 3) for ago_s in ((10, 50), (0, 10)))
         cause = f"pod database-{chance.randbytes(5).hex()}-{chance.randbytes(3).hex()} is being deleted"
-        world.failovers._journal.downtimes.add(Downtime(name, since, until, True, False, "kept", cause))
+        world.reporter.journal.downtimes.add(Downtime(name, since, until, True, False, "kept", cause))
     world.pass_time(1)
 
 
@@ -120,7 +120,7 @@ def test_the_list_says_if_an_earlier_version_may_have_dropped_outages(world, mon
 
 def test_two_outages_that_begin_together_both_stay_unless_they_are_the_same(world):
     for until in (110, 110, 400):  # as when two replicas are deleted in the same second
-        world.failovers._journal.downtimes.add(Downtime(DB, 100, until, True, False, "kept", ""))
+        world.reporter.journal.downtimes.add(Downtime(DB, 100, until, True, False, "kept", ""))
     world.time = 500
     world.pass_time(1)
     assert [line.until for page in read_pages(world.etcd.values) for line in page.lines] == [110, 400]

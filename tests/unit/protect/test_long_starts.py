@@ -111,7 +111,7 @@ def test_an_unready_pod_is_called_starting_too(world):
     world.fail_over(Heard.REFUSAL, is_ready=False)
     world.pass_time(45)
     assert "has been starting for over 40 s, and may be recovering" in world.read_status()
-    assert world.failovers.take_view().describe_start(world.catalog.find_workload(DB)) == text_of(world.time - 45)
+    assert world.take_view().describe_start(world.catalog.find_workload(DB)) == text_of(world.time - 45)
 
 
 @pytest.mark.parametrize("kind", ["startup", "readiness"])
@@ -126,7 +126,7 @@ def test_a_probe_that_keeps_an_answering_server_from_being_ready_is_named(world,
     status = world.read_status()
     assert f"answers on port {PORT}, but the {kind} probe of container main keeps the pod from being Ready" in status
     assert [each for each in ("recovering", "secret") if each in status] == []
-    assert world.failovers.take_view().describe_start(world.catalog.find_workload(DB)) is None
+    assert world.take_view().describe_start(world.catalog.find_workload(DB)) is None
     assert ([each.until for each in world.list_outages()], world.list_moves()) == ([""], [])
 
     world.said = Heard.REFUSAL

@@ -15,7 +15,7 @@ from hamgr.fencing.fencer.records import Outcome, Phase, Tried
 from hamgr.fencing.fencer.status_view import as_status
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, VOLUME_ATTACHMENT
-from hamgr.protect.failover.steps import KubeReport
+from hamgr.protect.watch.kube_reports import KubeReport
 from hamgr.protect.workloads.fenceability import Fenceability
 from hamgr.protect.workloads.workload import Workload
 
@@ -52,7 +52,7 @@ def start_next_pod(world, number=2, node="n2"):
 
 
 def read_state(world):
-    state = world.failovers.take_view().describe(DB)
+    state = world.take_view().describe(DB)
     return state.phase, state.reason
 
 
@@ -105,7 +105,7 @@ def test_each_phase_has_its_reason_and_its_time_is_charged_to_its_owner(world, n
     world.kube.change(POD, "db-2", status=READY)
     expect("ready", "", 0.5)
 
-    state, incident = world.failovers.take_view().describe(DB), read_incident(world)
+    state, incident = world.take_view().describe(DB), read_incident(world)
     assert (state.last_from, state.last_to) == ("n3", "n2")
     (outage,) = incident.outages
     owners = {"waiting": 10, "disk": 40, "scheduling": 5, "kubelet": 3, "image": 30, "application": 15}
@@ -281,7 +281,7 @@ def test_the_loss_of_the_next_node_continues_the_same_outage(world):
     start_next_pod(world, 3, "n1")
     (outage,) = read_incident(world).outages
     assert outage.took_s > 0
-    assert world.failovers.take_view().describe(DB).last_to == "n1"
+    assert world.take_view().describe(DB).last_to == "n1"
 
 
 def test_the_outage_of_a_graceful_shutdown_begins_when_the_pod_was_deleted(world):

@@ -85,7 +85,7 @@ def test_an_unready_pod_is_a_critical_finding_an_alert_and_an_incident(world):
     world.pass_time(0.5)
     (incident,) = world.list_incidents()
     assert (incident.ordered, incident.over, incident.outages[0].took_s) == (False, True, 5.5)
-    assert (world.list_findings(), world.failovers.take_view().describe(DB)) == ([], None)
+    assert (world.list_findings(), world.take_view().describe(DB)) == ([], None)
 
 
 def test_a_restart_between_two_reports_of_the_kubelet_is_an_outage(world):

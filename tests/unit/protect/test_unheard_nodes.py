@@ -39,7 +39,7 @@ def test_the_first_sight_of_a_lease_is_no_sign_of_life(sign):
 
 def test_the_status_says_unknown_instead_of_ok_and_exits_with_3():
     world = SickWorld()
-    view = replace(world.failovers.take_view(), unheard=frozenset({"n3"}))
+    view = replace(world.take_view(), unheard=frozenset({"n3"}))
     notices = tuple(view.list_unheard(world.catalog.find_workload(DB)))
     status = StatusDoc("test", protected=(WorkloadStatus(DB, 1, ("db-1",), {"db-1": "n3"}),), notices=notices)
     line, code = render_oneline(status)
