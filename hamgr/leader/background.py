@@ -23,7 +23,7 @@ from hamgr.leader.signals.leader_lease import LeaderLease
 from hamgr.leader.signals.status_map import StatusMap
 from hamgr.leader.stamping import Stamped, Stamping
 from hamgr.protect.upkeep.attacher_lease import AttacherLease
-from hamgr.protect.upkeep.attachers import AttacherReplacement
+from hamgr.protect.upkeep.pod_replacement import AttacherReplacement
 from hamgr.resources.disks.deleted_namespaces import DeletedNamespaces
 from hamgr.resources.disks.workloads import Workloads
 from hamgr.resources.image_recorder import ImageRecorder

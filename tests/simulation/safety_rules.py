@@ -202,7 +202,7 @@ _DELETIONS = {
     "force-after-grace": _rule(
         "On a live node, force comes only after the grace period.",
         ("protect/failover/moves", "max(map(grace_of, running)) + KILL_MARGIN_S", "1"),
-        ("fencing/fencer/grace", "if pods.is_in_grace(pod, now):", "if False:"),
+        ("fencing/fencer/handover", "if pods.is_in_grace(pod, now):", "if False:"),
         scenario="guards/slow-shutdown-on-a-sick-node",
         audit="unclean-stop",
     ),

@@ -1,21 +1,25 @@
-"""Checks who would get a disk, right before each step that lets it go. A fence must not start a second server."""
+"""Checks that a fence may let a disk go, right before each step that does so.
+
+The fence must not start a second server, so only one pod may be able to take the disk. A move off a live node must also
+wait until the old container's grace period has ended.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from contextlib import suppress
+from datetime import UTC, datetime
 from functools import partial
 
-from hamgr.fencing.fencer.grace import await_grace
 from hamgr.fencing.fencer.machine import Act, Advance, Effect, Skip, Step, Wait, skip_phase
-from hamgr.fencing.fencer.reasons import Reason, reason
+from hamgr.fencing.fencer.reasons import SICK_NODE, Reason, reason
 from hamgr.fencing.fencer.records import FenceRecord, Protected
 from hamgr.kube import pods
 from hamgr.kube.at_once import at_once
 from hamgr.kube.contest_text import explain_contest
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, Kind, Obj, labels_of, namespace_of
+from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, Kind, Obj, is_terminating, labels_of, namespace_of, uid_of
 from hamgr.kube.takers import ClaimWriters
 from hamgr.kube.volumes import written_claims
 from hamgr.kube.workloads import WORKLOAD_KINDS
@@ -31,13 +35,35 @@ def check_handover(kube: Kube, record: FenceRecord, step: Step) -> Step:
         return _check_out_of_service(kube, record) or step
     if step.effect not in (Effect.STOP_POD, Effect.DELETE_POD, Effect.DELETE_ATTACHMENT):
         return step
-    if isinstance(earlier := await_grace(kube, record, step), Wait):
+    if isinstance(earlier := _await_grace(kube, record, step), Wait):
         return earlier
     step = earlier or step
     names = {pod.workload for pod in step.pods} | set(map(record.find_workload, step.volumes))
     workloads = [each for each in record.target.protected if each.name in names]
     contested = next(_find_contests(kube, record.target.node, workloads), None)
     return Skip((contested[0],), contested[1]) if contested else step
+
+
+def _await_grace(kube: Kube, record: FenceRecord, act: Act) -> Act | Wait | None:
+    """Return what must come before this act, or None. Raises KubeError.
+
+    The level `stop` normally lasts for the grace period. It ends sooner if its deletion was refused or came late, or if
+    somebody has deleted the pod by force. If the node dies meanwhile, the fence of that node takes the disk.
+    """
+    if record.reason.code != SICK_NODE:
+        return None
+    now = datetime.now(UTC)
+    for ref in act.pods if act.effect is Effect.DELETE_POD else ():
+        pod = pods.find(kube, ref.name, ref.namespace)
+        if pod is None or uid_of(pod) != ref.uid or pods.has_ended(pod):
+            continue
+        if not is_terminating(pod):
+            return Act(Effect.STOP_POD, pods=(ref,))
+        if pods.is_in_grace(pod, now):
+            return Wait(reason("waiting-grace", pod=str(ref)))
+    unproved = next((each for each in record.tried if each.code == "stop-unproved"), None)
+    is_early = now.timestamp() < record.started_at + record.levels[0].timeout_s
+    return Wait(reason("waiting-grace", **unproved.data)) if unproved and is_early else None
 
 
 def _check_out_of_service(kube: Kube, record: FenceRecord) -> Advance | None:

@@ -1,8 +1,8 @@
-"""Whom a member hears, and since when not: bookkeeping on values; every time comes in with the call.
+"""Tracks which members this one hears, and how long the others have been silent. The caller passes in every time.
 
-A listener that stood still, or was cut off, has missed what was said: silence counts only from when it listens again.
-A member that hears nobody says so, and counts as silent since then: it could not serve a client either.
-In a large cluster a member hears only its peers on the ring; the leader learns of the others from reports.
+A member that was paused or cut off has missed heartbeats, so it counts silence only from when it listens again.
+A member that hears nobody says so. It counts as silent from then on, because it could not serve a client either.
+In a large cluster, a member hears only its neighbors on the `Ring`. The leader learns of the others from their reports.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
+from hashlib import sha256
 from math import inf, isfinite
 
-from hamgr.nodes.heartbeat.message import Heartbeat
-from hamgr.nodes.heartbeat.ring import Ring
+from hamgr.nodes.heartbeat.message import MAX_REPORTS, Heartbeat
 
+MAX_PEERS = MAX_REPORTS
 INTERVAL_S = 0.25
 """Each member sends a heartbeat, and reads those of the others, so often."""
 SUSPECT_S = 0.6
@@ -22,6 +23,24 @@ SUSPECT_S = 0.6
 _STOOD_STILL_S = 1.0
 _REPORTS_LAST_S = 1.0
 _FORGET_S = 60.0  # then a process with a lower number is believed as well: etcd was restored from a backup
+
+
+class Ring:
+    """Each member exchanges heartbeats only with its nearest neighbors on this ring, so traffic stays bounded.
+
+    The relation is symmetric, and a member that joins or leaves changes only the peers of its own neighbors.
+    """
+
+    def __init__(self, members: Iterable[str]) -> None:
+        # Ordered by hash: similar names share a zone or a node pool, and fail together.
+        self._order = sorted(set(members), key=lambda name: sha256(name.encode(errors="replace")).digest())
+        self.is_full_mesh = len(self._order) <= MAX_PEERS + 1
+
+    def find_peers(self, node: str) -> frozenset[str]:
+        if node not in self._order:
+            return frozenset()
+        place, reach = self._order.index(node), MAX_PEERS // 2
+        return frozenset(self._order[(place + step) % len(self._order)] for step in range(-reach, reach + 1)) - {node}
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,7 @@
-"""Deletes pods on a lost node so that their controller replaces them. Kubernetes itself waits about six minutes."""
+"""Deletes pods on a lost node so that their controller replaces them. Kubernetes itself waits about six minutes.
+
+These are the CSI attachers, and the pods without a disk that `DisklessPods` has chosen.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 
+from hamgr.kube.attachers import NAMESPACE, check_right_to_replace, is_replaceable, list_attachers
 from hamgr.kube.errors import Conflict, KubeError, NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
@@ -113,3 +117,18 @@ class ListedPodReplacement(PodReplacement):
             self._follows_until = time.monotonic() + _FOLLOW_S
             return ()
         return self._due.get(node, ())
+
+
+class AttacherReplacement(PodReplacement):
+    """Replaces a CSI attacher that died with its node. It does not wait, because no disk is detached without one.
+
+    The attachers' Lease keeps the old pod and its replacement from working at once.
+    """
+
+    def _select(self, kube: Kube, node: str) -> Sequence[Obj]:
+        pods = list(filter(is_replaceable, list_attachers(kube, node)))
+        return pods if pods and check_right_to_replace(kube) else ()
+
+    def _describe(self, pod: Obj, node: str) -> tuple[str, str]:
+        text = f"deleted the CSI attacher {NAMESPACE}/{name_of(pod)} on {node}, so that it starts elsewhere"
+        return "attacher_replaced", text

@@ -1,7 +1,8 @@
-"""Whether a failover could destroy a workload's data, and so must not happen. Pure.
+"""Checks whether a failover could destroy a workload's data, and so must not happen. Pure.
 
 A failover deletes the pod, and is a power failure to its server. A database outside its claim would be erased, so it
 never fails over. A server that does not sync its commits would lose the latest ones, so its owner must accept that.
+`commit_sync/` knows those settings for each kind of database.
 """
 
 from __future__ import annotations
@@ -11,8 +12,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from hamgr.advice import advise_values, choose_advice
 from hamgr.api.codes import COMMITS_UNSYNCED, DATA_OUTSIDE_CLAIM, DATA_UNSURE, LOSS_NOT_ACCEPTED, SYNC_UNSEEN
 from hamgr.api.status import Finding, some_of
-from hamgr.protect.workloads.commit_sync.check import list_unsynced_settings
+from hamgr.protect.workloads.commit_sync import mongodb, mysql, postgres, redis
 from hamgr.protect.workloads.data_directory import ANNOTATION_DIRECTORY, explain_stray_data, locate_data
+from hamgr.protect.workloads.known_images import MONGODB, REDIS
 from hamgr.protect.workloads.main_server import Container
 
 ANNOTATION_ACCEPT_LOSS = "hamgr.io/accept-loss"
@@ -37,11 +39,24 @@ def check_data(name: str, servers: Sequence[Container], annotations: Mapping[str
         yield outside[0]  # its other settings hardly matter
         return
     yield from stray[:1]
-    risks = {risk: fix for server in servers for risk, fix in list_unsynced_settings(server, declared).items()}
+    risks = {risk: fix for server in servers for risk, fix in _list_unsynced_settings(server, declared).items()}
     if risks:
         yield _report_risks(name, risks, is_accepted=has_accepted_loss(annotations))
     if unread := sorted({each for server in servers if server.engine for each in server.unread}):
         yield _report_unread(name, unread)
+
+
+def _list_unsynced_settings(server: Container, declared: str = "") -> dict[str, str]:
+    """Return the correction of each unsafe setting. declared: the data directory that the annotation names."""
+    engine = server.engine.name if server.engine else ""
+    if engine == REDIS:
+        return dict(redis.find_risks(server, declared))
+    if engine == MONGODB:
+        return dict(mongodb.find_risks(server.launch))
+    if server.is_helper and not declared:  # a backup job may mount the server's option files
+        return {}
+    # These options also give away a server whose image and program hamgr does not know.
+    return dict((*mysql.find_risks(server), *postgres.find_risks(server.launch)))
 
 
 def _check_directory(name: str, server: Container, declared: str) -> Iterator[Finding]:

@@ -1,7 +1,6 @@
-"""A transition's actions, as records and as things to do: what is put on record before each begins, who has to do what
-for it, and what it became.
+"""Carries out a transition's actions, and records each one before it begins and after it has ended.
 
-Resources' operations are the executor's, fences the fencer's; the rest changes records and is done with that.
+The executor runs the operations on resources, and the fencer runs the fences. All other actions only change records.
 """
 
 from __future__ import annotations
@@ -10,11 +9,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from hamgr.cib import history
+from hamgr.cib.cluster_options import read_options
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.local_agents import is_local
-from hamgr.cib.model import ResourceHistory
+from hamgr.cib.model import Cib, ResourceHistory
 from hamgr.cib.transition import GraphAction
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.membership import MembershipState
@@ -22,7 +22,6 @@ from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.agents import capabilities_of, registry_name
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.resources.execution.local.meta import prepare_operation
-from hamgr.resources.execution.priority_delay import priority_delay_s
 from hamgr.resources.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.resources.executor.agent import (
     ALSO_STOPPED,
@@ -38,6 +37,7 @@ from hamgr.resources.executor.registry import Registry
 from hamgr.resources.executor.sets import AILING
 from hamgr.resources.planner.actions import is_probe
 from hamgr.resources.planner.placement.containment import find_failures
+from hamgr.resources.scheduler.unpack.status import unpack
 from hamgr.resources.state.peers import Peers
 from hamgr.resources.transition.current import Transitions
 from hamgr.resources.transition.followers import as_expected, has_nothing_to_do, in_its_role
@@ -258,3 +258,23 @@ class TransitionActions:
 
 def _is_device(action: GraphAction) -> bool:
     return action.agent is not None and action.agent.standard == "stonith"
+
+
+def priority_delay_s(cib: Cib, node: str, now: int) -> float:
+    """Return how long priority-fencing-delay holds back the node's fence. now: seconds since the epoch.
+
+    The rule is Pacemaker's (node_priority_fencing_delay in pe_actions.c, and "Cluster Options" of Pacemaker Explained).
+    The delay applies only to a lost node with the highest priority, while at most half of the nodes are online. It does
+    not apply if all nodes have the same priority.
+    """
+    delay_s = read_options(cib, now).priority_fencing_delay_ms / 1000
+    if delay_s <= 0:
+        return 0.0
+    nodes = [entry for entry in unpack(cib, now).nodes if not (entry.remote or entry.guest)]
+    target = next((entry for entry in nodes if entry.name == node), None)
+    if target is None or target.online:
+        return 0.0
+    if sum(entry.online for entry in nodes) * 2 > len(nodes):
+        return 0.0
+    priorities = [entry.priority for entry in nodes]
+    return delay_s if min(priorities) < max(priorities) == target.priority else 0.0

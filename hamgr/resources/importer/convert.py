@@ -1,24 +1,27 @@
-"""From a Pacemaker configuration to the sections of a cluster file, with a note on everything that stays behind.
+"""Converts a Pacemaker configuration to the sections of a cluster file: the reverse of `hamgr.clusterfile.build.build`.
 
-The inverse of `hamgr.clusterfile.build.build`, as far as there is one. What Pacemaker means and hamgr has no word for
-is left out, and named; what hamgr keeps but cannot run (agents that it does not have) is kept, and named.
+Where Pacemaker has other defaults than a cluster file, they are written out, so that the import keeps its meaning.
+A setting that hamgr lacks is left out, and a resource whose agent hamgr lacks is kept. Both get a note.
 """
 
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
-from hamgr.cib import booleans, model
+from hamgr.cib import booleans, model, scores
+from hamgr.cib.versions import Behavior
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.options import CLONE_META, CLUSTER_OPTIONS, OPERATION_META
 from hamgr.clusterfile.values import DNS_NAME
 from hamgr.resources.importer.alerts import imported_alert
 from hamgr.resources.importer.constraints import imported_constraint, named_resources
-from hamgr.resources.importer.defaults import add_pacemaker_defaults
 from hamgr.resources.importer.fencing import imported_fencing
 from hamgr.resources.importer.ledger import Ledger, Raw, add, plain_sets
 from hamgr.resources.importer.resources import imported_resource
 
+_PACEMAKER_OPTIONS = {"cluster-recheck-interval": "15min"}
+_PACEMAKER_META = {"resource-stickiness": "0", "migration-threshold": "INFINITY", "failure-timeout": "0"}
 _FLAGS = ("standby", "maintenance")
 
 
@@ -27,7 +30,7 @@ class Translation:
 
     def __init__(self, cib: model.Cib, cluster: str, agents: Agents) -> None:
         """agents: those that are installed, which take the place of others."""
-        cib = add_pacemaker_defaults(cib)
+        cib = _add_pacemaker_defaults(cib)
         ledger = Ledger(agents, cib.descriptions)
         self.section: Raw = {"cluster": cluster}
         add(self.section, "options", ledger.known(cib.options, CLUSTER_OPTIONS, "cluster option", ""))
@@ -90,3 +93,31 @@ def _tags(ledger: Ledger, cib: model.Cib) -> Raw:
             ledger.notes.append(f"tag {name}: not imported; it names no resource")
     ledger.resources.update(found)
     return found
+
+
+def _add_pacemaker_defaults(cib: model.Cib) -> model.Cib:
+    """Return the CIB with the defaults of its Pacemaker version set explicitly."""
+    return replace(
+        cib,
+        options=_with_fallbacks(cib.options, _PACEMAKER_OPTIONS | Behavior(cib.decide_as).option_defaults),
+        rsc_defaults=_with_fallbacks(cib.rsc_defaults, _PACEMAKER_META),
+        resources=tuple(_complete_clone(cib, rsc) if isinstance(rsc, model.Clone) else rsc for rsc in cib.resources),
+    )
+
+
+def _complete_clone(cib: model.Cib, clone: model.Clone) -> model.Clone:
+    given = dict(pair for one in (*cib.rsc_defaults, *clone.meta) for pair in one.pairs)
+    implied = {"resource-stickiness": "1"}
+    if Behavior(cib.decide_as).node_max_implies_unique and scores.parse(given.get("clone-node-max")) > 1:
+        implied["globally-unique"] = "true"
+    return replace(clone, meta=_with_fallbacks(clone.meta, {k: v for k, v in implied.items() if k not in given}))
+
+
+def _with_fallbacks(sets: tuple[model.NvSet, ...], values: dict[str, str]) -> tuple[model.NvSet, ...]:
+    """Return the sets plus values that apply only where none of the sets gives one."""
+    always = {name for one in sets if one.rule is None for name, _ in one.pairs}
+    missing = tuple(pair for pair in values.items() if pair[0] not in always)
+    if len(sets) == 1 and sets[0].rule is None:
+        return (replace(sets[0], pairs=sets[0].pairs + missing),)
+    # Of sets with equal scores, the first has the lowest precedence.
+    return model.NvSet(missing, score=min((one.score for one in sets), default=0)), *sets

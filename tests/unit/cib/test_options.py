@@ -23,7 +23,7 @@ from hamgr.clusterfile.load import load_yaml
 from hamgr.clusterfile.options import why_unused
 from hamgr.clusterfile.resources import Operation
 from hamgr.fencing.fence_levels import fencing_config
-from hamgr.resources.execution.priority_delay import priority_delay_s
+from hamgr.resources.execution.actions import priority_delay_s
 from hamgr.resources.importer.convert import Translation
 from hamgr.resources.scheduler import schedule
 from hamgr.resources.transition.limits import Limits

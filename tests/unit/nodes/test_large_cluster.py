@@ -6,9 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from hamgr.kube.kubelets import Heard
-from hamgr.nodes.heartbeat.hearing import INTERVAL_S, Hearing
+from hamgr.nodes.heartbeat.hearing import INTERVAL_S, MAX_PEERS, Hearing, Ring
 from hamgr.nodes.heartbeat.notice import Notice
-from hamgr.nodes.heartbeat.ring import MAX_PEERS, Ring
 
 NAMES = [f"n{number}" for number in range(200)]
 RING, LEADER = Ring(NAMES), "n0"

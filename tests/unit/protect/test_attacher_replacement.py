@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from hamgr.protect.upkeep.attachers import AttacherReplacement
+from hamgr.protect.upkeep.pod_replacement import AttacherReplacement
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from fixtures.leader_world import World
 
-from hamgr.resources.execution.priority_delay import priority_delay_s
+from hamgr.resources.execution.actions import priority_delay_s
 
 TWO = """\
 cluster: test
