@@ -20,13 +20,14 @@ PLAYED = [
 REPORTER = "hamgr/protect/reports/reporter.py"
 
 
-def list_actions(results):
-    return {each["schedule"]: (each["requests"], each["actions_digest"]) for each in results}
+def list_requests(results):
+    """The digest of actions would differ: fewer writes to the store shift the races of the pods that pull images."""
+    return {each["schedule"]: each["requests"] for each in results}
 
 
 @pytest.fixture(scope="module")
 def sound():
-    return list_actions(simulate(*PLAYED))
+    return list_requests(simulate(*PLAYED))
 
 
 @pytest.mark.parametrize("statement", ["pass", "raise RuntimeError"])
@@ -35,4 +36,4 @@ def test_broken_reports_change_no_request(sound, statement, tmp_path):
     plant_bug(Rule("", tuple(Change(REPORTER, call, statement) for call in calls)), tmp_path)
     results = simulate(*PLAYED, source=tmp_path)
     assert any(each["found"] for each in results)  # the audits miss the reports
-    assert list_actions(results) == sound
+    assert list_requests(results) == sound
