@@ -143,7 +143,16 @@ class DisklessPods:
         judge = self._permission.make_judge()
         placement = Placement((workload,), node, frozenset())
         target = judge.describe(placement) or "; ".join(judge.find_refusals(placement))
+        if not isinstance(target, str) and target.unsynced and self._is_proved_off(node):
+            target = replace(target, unsynced="")  # what the server had in its memory is gone already
         return self._permission.explain_refusal(target, placement, self._find_maintenance(node))
+
+    def _is_proved_off(self, node: str) -> bool:
+        """A proof says nothing about a later boot, or about a later loss of the node, which has a fence of its own."""
+        fence = self._fences.find_switch_off(node)
+        if fence is None or not fence.covers_boot(self._observations.reported_boot_id(node)):
+            return False
+        return fence.id == next(each.id for each in self._fences.records if each.target.node == node)
 
     def _find_maintenance(self, node: str) -> Reason | None:
         """The node's fence has passed the guards, but a maintenance may have begun since."""

@@ -9,6 +9,8 @@ from fixtures.supply import supply
 
 from hamgr.api.incident import text_of
 from hamgr.doctor.subject import describe_protected as describe_subjects
+from hamgr.fencing.fencer.reasons import reason
+from hamgr.fencing.fencer.records import Confirmation, Outcome
 from hamgr.kube.errors import Conflict, Forbidden
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, SERVICE, revision_of
@@ -325,3 +327,16 @@ def test_the_last_pod_of_the_platform_stays_if_no_other_node_can_run_it(world, h
     world.crash("n2")
     world.pass_time(12)
     assert world.deleted == [("shop-1", 0)] + [("coredns-n2", 0)] * has_second_pod
+
+
+@pytest.mark.parametrize("has_booted_since", [False, True])
+def test_a_redis_without_consent_is_replaced_once_its_machine_is_confirmed_off(world, has_booted_since):
+    world.kube.change(POD, "shop-1", spec={"containers": [{"name": "main", "image": "redis:7"}]})
+    world.crash("n2")
+    world.pass_time(12)
+    assert (world.deleted, "--accept-loss" in world.read_reason()) == ([], True)
+    if has_booted_since:
+        world.kube.change(NODE, "n2", status={"nodeInfo": {"bootID": "later"}})
+    record = world.leader.fences.confirm("n2", reason("node-lost", node="n2"), Confirmation("root", "it is off"))
+    world.report_fence(record, outcome=Outcome.SUCCEEDED, ended_at=world.time, boot_id="")
+    assert world.deleted == [("shop-1", 0)] * (not has_booted_since)
