@@ -17,7 +17,7 @@ from hamgr.kube.volumes import claims_of
 from hamgr.protect.failover.facts import explain_missing_pod, find_next_pod
 from hamgr.protect.failover.steps import Facts, choose_step
 from hamgr.protect.watch.starts import Start
-from hamgr.protect.workloads.serving import is_serving as is_serving
+from hamgr.protect.workloads.serving import is_serving
 from hamgr.protect.workloads.workload import Workload
 
 

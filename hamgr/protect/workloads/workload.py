@@ -27,8 +27,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
-from hamgr.kube.workloads import WORDS, format_id
-from hamgr.kube.workloads import find_parent as find_parent
+from hamgr.kube.workloads import WORDS, find_parent, format_id
 from hamgr.protect.workloads.data_directory import DataDirectory, locate_data
 from hamgr.protect.workloads.data_safety import check_data, has_accepted_loss, read_declared_directory
 from hamgr.protect.workloads.main_server import Container, GetConfigMap, find_main_container
