@@ -11,6 +11,7 @@ from typing import Any
 
 WORKLOAD_DOWN, WORKLOAD_UP = "workload_down", "workload_up"  # codes that begin and end a protected workload's outage
 WORKLOAD_STEP = "workload_step"  # its failover has a new phase, or a new reason to wait
+FENCE_DECIDED = "fence_decided"  # in a cluster without resources, which has no transitions
 WORKLOAD_EVENTS = (WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP)
 TWO_SERVERS = "two_servers"  # Kubernetes runs two pods of a protected workload on one claim
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
 from itertools import takewhile
 from math import inf
 
-from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
+from hamgr.api.events import FENCE_DECIDED, TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step, seconds, text_of
 from hamgr.api.incident_data import describe_data, doubt_overlapped_data
 from hamgr.api.incident_outages import list_outages
@@ -27,12 +28,13 @@ from hamgr.api.story import (
 )
 
 _REST_S = 15.0  # on an idle cluster, a longer gap between events begins a new story
+_ENDS_WORK = ("transition_ended", FENCE_DECIDED)
 _LEADERSHIP = ("leader", "handing_over")  # on an idle cluster, these begin a new story
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _TOLD |= {"node_awaited", "isolated", "not_isolated", "attacher_replaced", "attacher_lease_released"}
 _TOLD |= {"pod_replaced", "attacher_took_over", "attacher_lost"}
-_TOLD |= {*WORKLOAD_EVENTS}
+_TOLD |= {*WORKLOAD_EVENTS, FENCE_DECIDED}
 
 
 def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> tuple[Incident, ...]:
@@ -50,22 +52,47 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     return add_sessions(found, (event for _, event in events if event.code == SESSIONS_ENDED))
 
 
+@dataclass(slots=True)
+class _Work:
+    """What the leader has begun. Until that ends, no pause between two events begins a new story."""
+
+    has_transition: bool = False
+    unfenced: set[str] = field(default_factory=set)  # the nodes whose fence is due
+
+    @property
+    def is_open(self) -> bool:
+        return self.has_transition or bool(self.unfenced)
+
+    def note(self, event: Event) -> None:
+        is_fenced = event.code == "fence" and event.data.get("outcome") == "succeeded"
+        if event.code == "transition":
+            self.has_transition = True
+        elif event.code == "transition_ended":
+            self.has_transition = False
+            self.unfenced.clear()
+        elif event.code in (FENCE_DECIDED, "fencing_held"):
+            self.unfenced.add(event.node)
+        elif (is_fenced and event.data.get("target") == event.node) or (event.code == "node" and event.level == "info"):
+            self.unfenced.discard(event.node)
+
+
 def group_stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> list[Story]:
     """Split the log into the parts that each make at most one incident."""
     stories: list[Story] = []
     last = float("-inf")
-    busy = False
+    work = _Work()
     for number, event in events:
         at = read_time(event)
         is_deletion = event.code == "node_leaving" and event.data.get("deleted")
         if (event.code not in _TOLD and not is_deletion) or at is None:
             continue
-        is_handover = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
-        busy = busy and event.code != "leader"  # the last leader may have left a transition unfinished
-        if is_handover or (not busy and _begins_story(stories, event, at - last)):
+        is_handover = event.code in _LEADERSHIP and not work.is_open and stories and any(stories[-1].of(*_ENDS_WORK))
+        if event.code == "leader":  # the last leader may have left its work unfinished
+            work = _Work()
+        if is_handover or (not work.is_open and _begins_story(stories, event, at - last)):
             stories.append(Story(_take_wait(stories, event, at)))
         stories[-1].noted.append(Noted(number, at, event))
-        busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
+        work.note(event)
         last = at
     for fence in fences:
         if fence.started_at and (story := _story_at(stories, seconds(fence.started_at))):

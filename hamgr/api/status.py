@@ -387,7 +387,7 @@ class StatusDoc:
         """Whether it has no resources beside the built-in fencing, so that Pacemaker's words would only confuse."""
         is_unconfigured = any(each.code == "no-configuration" for each in self.findings)
         is_plain = all(each.agent == "stonith:hamgr" for each in self.resources)
-        return is_plain and bool(self.protected or self.resources or is_unconfigured)
+        return is_plain and bool(self.protected or self.nodes or is_unconfigured)
 
     def leaves(self) -> Iterator[ResourceStatus]:
         """All primitives, in whatever group or clone they are."""

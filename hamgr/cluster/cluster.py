@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import chain
 from typing import Any
 
 from hamgr.cib import history
@@ -23,6 +24,7 @@ from hamgr.cluster.records import Records
 from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import Configured, attributes_of
 from hamgr.clusterfile.agents import Agents
+from hamgr.clusterfile.build.build import FENCER
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import home_of
 
@@ -42,6 +44,7 @@ class Cluster:
         self._now = now
         self._configured_homes: Homes = frozenset()
         self._options, self._homes = Memo[ClusterOptions](), Memo[Homes]()
+        self._has_resources = Memo[bool]()
         self._started: dict[str, Memo[tuple[Homes, frozenset[str]]]] = defaultdict(Memo)  # by node
         self.file: ClusterFile | None = None
         self.configuration: Cib | None = None
@@ -108,6 +111,18 @@ class Cluster:
         return datetime.fromtimestamp(self._now(), UTC)
 
     # --- resources ---------------------------------------------------------------------------------------------------
+
+    @property
+    def has_resources(self) -> bool:
+        """Whether the file has a resource or a fence device, or one is still on record."""
+
+        def find() -> bool:
+            configured = (each.agent for each in self.configured.primitives.values())
+            recorded = (entry.agent for state in states.values() for entry in state.resources)
+            return any(agent != FENCER for agent in chain(configured, recorded))
+
+        states = self._state.records.states
+        return self._has_resources.of((self.configuration, states), find)
 
     @property
     def agents(self) -> Agents:

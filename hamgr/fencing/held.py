@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.fencing.fencer.reasons import Reason
@@ -25,6 +25,10 @@ class HeldFences:
     def clear(self) -> None:
         """Forget the held fences, because the transition that wanted them has ended."""
         self._held.clear()
+
+    def keep(self, nodes: Container[str]) -> None:
+        """Forget the held fences of all other nodes, which need none any more."""
+        self._held = {node: why for node, why in self._held.items() if node in nodes}
 
     def holds(self, node: str) -> bool:
         """Return whether the node's fence must wait, and record each new reason. A running fence is never held."""

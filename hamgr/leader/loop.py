@@ -176,7 +176,8 @@ class Controller:
         if self._gives_way(session.fences_under_way):
             self._step_down(hand_over=True)
             return
-        session.do_courtesies(news=bool(events))
+        session.fail_over_workloads()
+        session.do_chores(news=bool(events))
         if session.idle:
             with suppress(StoreUnavailable):  # a full etcd, say; the next round tries again
                 self._leadership.forget_predecessor()

@@ -24,6 +24,7 @@ from hamgr.fencing.device_reports import DeviceReports
 from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.fencing.fences import Fences
 from hamgr.fencing.held import HeldFences
+from hamgr.fencing.lost_nodes import LostNodes
 from hamgr.kube.nodes import runtime_trouble
 from hamgr.leader.fence_orders import FenceOrders
 from hamgr.leader.fence_progress import FenceProgress
@@ -36,8 +37,10 @@ from hamgr.nodes.node_set import WATCHED_ONLY, select_nodes
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.resources.engine import ResourceEngine
-from hamgr.resources.execution.ready import Ready
+from hamgr.resources.execution.ready import Effect, FenceNode, Ready
 from hamgr.resources.executor.operations import OpResult
+
+_FORGET_EVERY_S = 5.0
 
 
 class Leader:
@@ -76,11 +79,14 @@ class Leader:
         self.resources = resources
         self._transitions = resources.transitions
         self._catalog = catalog
+        self._clock = clock
         self._now = now
+        self._forgets_at = clock()
         self._put_off: list[Callable[[], None]] = []
         self.leaving_nodes = LeavingNodes(
             settings, cluster, cluster_state, observations, recorder, resources.transitions, catalog, clock, now, fences
         )
+        self.lost_nodes = LostNodes(cluster, cluster_state, recorder, fences, held_fences, clock, settings.join_wait_s)
         self.device_reports = DeviceReports(fences, recorder, now)
         self.fence_orders = FenceOrders(cluster_state, resources.transitions, fences, targets, resources.fence_effects)
         self._fence_progress = FenceProgress(
@@ -195,9 +201,15 @@ class Leader:
         ready = self.decide()
         if self.cluster_state.flush():
             for effect in ready.effects:
-                self.resources.perform(effect)
+                self._perform(effect)
         else:
             self.resources.postpone(ready.effects)
+
+    def _perform(self, effect: Effect) -> None:
+        if isinstance(effect, FenceNode):
+            self.fences.fence_node(effect.node, effect.why, self.cluster.leader, delay_s=effect.delay_s)
+        else:
+            self.resources.perform(effect)
 
     def decide(self) -> Ready:
         """Judge the nodes, and decide what follows. Nothing is written, and nothing begins."""
@@ -207,10 +219,25 @@ class Leader:
         if self.cluster.configuration is None or self.cluster_state.is_behind:
             return Ready(self.cluster_state.unwritten)
         self.device_reports.advance()
+        effects = self._decide_with_resources() if self.resources.is_needed else self._decide_without_resources()
+        return Ready(self.cluster_state.unwritten, tuple(effects))
+
+    def _decide_with_resources(self) -> list[Effect]:
+        """The scheduler orders the fences, because the resources' starts must follow them."""
+        self.lost_nodes.leave_to_scheduler()
         effects = self.resources.decide()
         if self.resources.take_rest():  # a leaving node goes only once nothing is being stopped there
             self.leaving_nodes.forget_emptied()
-        return Ready(self.cluster_state.unwritten, tuple(effects))
+        return effects
+
+    def _decide_without_resources(self) -> list[Effect]:
+        may_have_emptied = self._transitions.wanted or self._clock() >= self._forgets_at
+        self.resources.stand_by()
+        chosen = self.lost_nodes.choose_fences()
+        if may_have_emptied and not self.lost_nodes.due and not self.fences.running:
+            self._forgets_at = self._clock() + _FORGET_EVERY_S
+            self.leaving_nodes.forget_emptied()
+        return [FenceNode("", node, why, 0.0) for node, why in chosen.items()]
 
     def _judge_nodes(self) -> None:
         if self.cluster.configuration is None:

@@ -425,7 +425,7 @@ class LeaderSession:
     def idle(self) -> bool:
         """Nothing is under way, and nothing has to be decided."""
         decided = self._resources.transitions.idle and self._requests.idle and not self._leader.has_put_off
-        return self._background.stamping.done and decided and not self.fences_under_way
+        return self._background.stamping.done and decided and not (self.fences_under_way or self._leader.lost_nodes.due)
 
     @property
     def may_hand_over(self) -> bool:
@@ -500,16 +500,33 @@ class LeaderSession:
             while chore.news:
                 self._recorder.emit(*chore.news.popleft(), level="warning")
 
+    def fail_over_workloads(self) -> None:
+        """Take the next step for each protected workload. Raises StoreError."""
+        if self._protection is None or not self._background.stamping.done:
+            return
+        self._leadership.keep()
+        try:
+            has_changed = self._protection.advance()
+        except StoreError:
+            raise
+        except Exception:  # the next leader would fare no better
+            log.exception("protection_failed")
+            return
+        if has_changed:
+            self._reporter.expedite()
+            self._wake()  # the next round writes the events
+
     def let_actions_begin(self) -> None:
         """Those that have waited for a busy loop."""
         self._resources.executor.go_on()
 
-    def do_courtesies(self, *, news: bool) -> None:
+    def do_chores(self, *, news: bool) -> None:
         """Parking and the status: what goes wrong there must not cost the leadership, which the next would lose too.
 
         news: whether anything has happened in this round.
         """
-        news = self._sets.take_news() or news or self._has_decided or bool(self._resources.transitions.all)
+        is_busy = bool(self._resources.transitions.all or self._leader.lost_nodes.due)
+        news = self._sets.take_news() or news or self._has_decided or is_busy
         for_resources = (
             self._parking.clear_the_way,
             self._parking.warm_up,
@@ -517,8 +534,7 @@ class LeaderSession:
             self._parking.advance,
             self._disk_care.advance,
         )
-        courtesies = (
-            self._advance_protection,
+        chores = (
             *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._pull_images,
             lambda: self._sets.advance(has_file=self._has_file),
@@ -528,9 +544,9 @@ class LeaderSession:
             self._requests.send_held_answers,
         )
         try:
-            for courtesy in courtesies:
+            for chore in chores:
                 self._leadership.keep()
-                courtesy()
+                chore()
         except StoreError:
             raise
         except Exception:
@@ -546,11 +562,6 @@ class LeaderSession:
             text, agents = make_default_text(self._cluster_name), self._deps.registry.specs()
             self._put_in_force(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
             self._resources.transitions.reschedule("a workload is protected")
-
-    def _advance_protection(self) -> None:
-        if self._protection is not None and self._background.stamping.done and self._protection.advance():
-            self._reporter.expedite()
-            self._wake()  # the next round writes the events
 
     def _pull_images(self) -> None:
         """Not during a failover: a kubelet pulls one image at a time, as a rule."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -30,7 +31,7 @@ from hamgr.resources.disks.disks import Disks
 from hamgr.resources.execution.actions import TransitionActions
 from hamgr.resources.execution.awaited import AwaitedResults
 from hamgr.resources.execution.local.notifications import find_owed_notifications
-from hamgr.resources.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
+from hamgr.resources.execution.ready import CancelMonitor, Effect, RunOperation
 from hamgr.resources.execution.results import OperationResults
 from hamgr.resources.execution.waiting import Waiting
 from hamgr.resources.executor.executor import Executor
@@ -100,7 +101,6 @@ class ResourceEngine:
         self._cluster = cluster
         self._cluster_state = cluster_state
         self._recorder = recorder
-        self._me = settings.node
         self._planner = planner
         self._clock = clock
         self._now = now
@@ -292,6 +292,21 @@ class ResourceEngine:
 
     # --- the round ---------------------------------------------------------------------------------------------------
 
+    @property
+    def is_needed(self) -> bool:
+        """Whether there are resources, or the last transitions for them have not ended."""
+        return self._cluster.has_resources or bool(self.transitions.all) or self.is_planning
+
+    def stand_by(self) -> None:
+        """Take the place of `decide` while the engine is not needed."""
+        self._expire_overrides()
+        if not self.transitions.wanted and self.transitions.plan is None:
+            return
+        self.transitions.drop_plan()
+        self._cluster_state.set_rules(())
+        for node in self._cluster_state.memberships:  # only the built-in fencing can be on record, from a plan
+            self._cluster_state.update(node, lambda state: replace(state, resources=()) if state.resources else state)
+
     def decide(self) -> list[Effect]:
         """Ask the planner if something has changed, and go on with the transition. Nothing begins before `perform`."""
         self.publish_peers()
@@ -320,7 +335,7 @@ class ResourceEngine:
         self._has_come_to_rest = False
         return has_come_to_rest
 
-    def perform(self, effect: Effect) -> None:
+    def perform(self, effect: RunOperation | CancelMonitor) -> None:
         match effect:
             case RunOperation(op):
                 if op.task == "promote":
@@ -331,8 +346,6 @@ class ResourceEngine:
                 (self.executor.schedule_recurring if op.interval_ms else self.executor.run)(op)
             case CancelMonitor():
                 self.executor.cancel_recurring(effect.resource, effect.task, effect.interval_ms, effect.node)
-            case FenceNode():
-                self._fences.fence_node(effect.node, effect.why, self._me, delay_s=effect.delay_s)
 
     def _forget_lost_scores(self, primitive: str) -> None:
         """A lost master that has a successor is stale: without fencing it may come back, and must not win the role."""

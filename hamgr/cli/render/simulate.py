@@ -5,6 +5,7 @@ Whoever knows crm_simulate and crm_mon reads this without a manual. Pure text: t
 
 from __future__ import annotations
 
+from hamgr.cib.node_order import name_key
 from hamgr.cib.transition import GraphAction, SummaryLine, Transition
 from hamgr.resources.scheduler.actions.resource_actions import is_active
 from hamgr.resources.scheduler.constraints import health
@@ -22,7 +23,6 @@ from hamgr.resources.scheduler.state.constants import (
 )
 from hamgr.resources.scheduler.state.entities import Node, Resource
 from hamgr.resources.scheduler.state.working_set import WorkingSet
-from hamgr.resources.scheduler.unpack.nodes import name_key
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

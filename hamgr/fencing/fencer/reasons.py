@@ -15,6 +15,7 @@ SICK_NODE = "sick-node"
 _TEXTS = {
     # why a fence was asked for
     "node-lost": "node {node} fell silent",
+    "node-unseen": "node {node} was never seen",
     "stop-failed": "{resource} could not be stopped on {node}",
     "operator": "asked for by {user}",
     "operator-anyway": "asked for by {user}, who was warned that {doubt}",

@@ -162,6 +162,7 @@ class RequestHandlers:
         self._transitions = leader.resources.transitions
         self._observations = leader.observations
         self._fences = leader.fences
+        self._lost_nodes = leader.lost_nodes
         self._now = now
         self._fence_orders = leader.fence_orders
         self._node_monitor = leader.node_monitor
@@ -586,7 +587,7 @@ class RequestHandlers:
         return self._orders.set_attribute(order, by)
 
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
-        fenced = [record.target.node for record in self._fences.running]
+        fenced = list(dict.fromkeys((*(record.target.node for record in self._fences.running), *self._lost_nodes.due)))
         waiting, failed = self._waiting.list_reasons(), self._waiting.failed.values()
         seeded, last = self._sets.being_seeded(), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))

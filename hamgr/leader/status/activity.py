@@ -50,6 +50,8 @@ class ActivityPublisher:
     def publish(self, *, news: bool) -> None:
         """Write the activity if it has changed: at once when a plan has ended, otherwise at most once a second."""
         transitions = self._transitions
+        if self._published is None and not self._cluster.has_resources:
+            return
         self._has_news |= news
         has_settled = transitions.idle and transitions.last is not self._settled
         is_due = self._clock() - self._observed_at >= (_WITH_NEWS_S if self._has_news else _WITHOUT_NEWS_S)

@@ -26,6 +26,7 @@ from hamgr.api.status import (
     some_of,
 )
 from hamgr.cib import history
+from hamgr.cib.model import Cib
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import CLOSED, EVACUATED, LEAVES_LAST, NO_DRIVER, NO_FENCE, SHARED, SHOWN_AS_BANS, WAITS
@@ -47,6 +48,7 @@ from hamgr.leader.status.insight import Insight
 from hamgr.leader.status.lasting import Lasting, Patience
 from hamgr.leader.status.leaves import needing_reasons
 from hamgr.leader.status.outlook import Outlook
+from hamgr.leader.status.plain_draft import PlainDraft
 from hamgr.leader.status.progress import held_back, progress
 from hamgr.leader.status.replica_health import agent_notes, catching_up
 from hamgr.leader.status.resource_health import warming
@@ -241,18 +243,7 @@ class Reporter:
     def _begin(self) -> _Making:
         """Note how everything is at this moment, and have the rest made of it elsewhere."""
         cib = None if self._cluster.configuration is None else self._cluster.cib()
-        draft = Draft(
-            begun=self._quickly_said(),
-            cib=cib,
-            now=int(self._now()),
-            in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
-            agents=self._cluster.agents,
-            rules=self._cluster_state.rules,
-            homes=self._cluster_state.homes,
-            cache=self._cache,
-            disks=self._disks,
-            host=self._observations.host,
-        )
+        draft = self._take_draft(cib)
         moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
         up = (state for state in (() if cib is None else cib.node_states) if state.in_ccm)
         entries = (entry for state in up for entry in state.resources)
@@ -286,6 +277,23 @@ class Reporter:
             return reduce(lambda document, step: step(document), steps, draft.filled_in())
 
         return _Making(self._submit(partial(self._timed, fill_in)), None if cib is None else insight, situation)
+
+    def _take_draft(self, cib: Cib | None) -> Draft | PlainDraft:
+        if cib is not None and not self._cluster.has_resources:
+            memberships = self._cluster_state.records.memberships
+            return PlainDraft(self._quickly_said(), cib, self._cluster.options(), memberships)
+        return Draft(
+            begun=self._quickly_said(),
+            cib=cib,
+            now=int(self._now()),
+            in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
+            agents=self._cluster.agents,
+            rules=self._cluster_state.rules,
+            homes=self._cluster_state.homes,
+            cache=self._cache,
+            disks=self._disks,
+            host=self._observations.host,
+        )
 
     def _finish(self, making: _Making) -> StatusDoc:
         document, insight = making.filled_in.result(), making.insight

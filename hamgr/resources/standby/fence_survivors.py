@@ -20,6 +20,8 @@ def list_parked_successors(
     These are the pods that the fence's transition will start, or else the next transition. only: the resources to
     fence, if not the whole node.
     """
+    if not cluster.has_resources:
+        return ()
     run = transitions.run
     if run is not None and only is None and run.orders_fence_of(node):
         return run.may_stay

@@ -102,6 +102,13 @@ class Transitions:
         """The scheduler was asked and has not answered yet: nobody must hear that all is done."""
         self._reasons = self._reasons or [_BY_THE_CLOCK]
 
+    def drop_plan(self) -> None:
+        """There are no resources, so nothing that has happened needs a plan."""
+        self.plan = None
+        self.is_checking = False
+        self.is_reconfigured = False
+        self._reasons.clear()
+
     def take_reasons(self) -> str:
         """Why the scheduler is asked now; they are settled with that."""
         why = "; ".join(dict.fromkeys(self._reasons)) or _BY_THE_CLOCK

@@ -2,33 +2,13 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-
 from hamgr.cib import model, scores
 from hamgr.cib.booleans import is_true
+from hamgr.cib.node_order import name_key
 from hamgr.resources.scheduler.actions import fencing
 from hamgr.resources.scheduler.state.constants import STARTED, STOPPED
 from hamgr.resources.scheduler.state.entities import Node
 from hamgr.resources.scheduler.state.working_set import WorkingSet
-
-
-@lru_cache(maxsize=4096)
-def name_key(name: str) -> tuple[tuple[int, int, int], ...]:
-    """Sorts names as people (and Pacemaker) do: case ignored, numbers in them by value."""
-    key: list[tuple[int, int, int]] = []
-    in_number = False
-    for letter in name.lower():
-        if letter not in "0123456789":
-            key.append((ord(letter), 0, 0))
-            in_number = False
-        elif in_number:
-            _, value, length = key[-1]
-            key[-1] = (ord("0"), value * 10 + int(letter), length + 1)
-        else:
-            # No other character lies between the digits, so one place does for all numbers.
-            key.append((ord("0"), int(letter), 1))
-            in_number = True
-    return tuple(key)
 
 
 def create_node(work: WorkingSet, name: str, node_id: str, remote: bool) -> Node:
