@@ -101,8 +101,8 @@ def databases(cluster):
     for name in DATABASES:
         cluster.find_user(f"data-{name}")
     cluster.kubectl("uncordon", *others)
-    for name in DATABASES:
-        cluster.run_plugin("protect", f"deployment/{name}", "--yes")
+    cluster.run_plugin("protect", "deployment/mariadb", "--yes")
+    cluster.kubectl("label", "deployment/postgres", "hamgr.io/protect=true")
     cluster.await_whole(3)
     yield
     cluster.kubectl("delete", "deployments", *DATABASES)
@@ -112,7 +112,7 @@ def databases(cluster):
 @pytest.mark.usefixtures("databases")
 def test_a_mariadb_and_a_postgresql_lose_no_write_when_each_node_crashes_in_turn(cluster, clients):
     strategies = cluster.kubectl("get", "deployments", *DATABASES, "--output=jsonpath={..strategy.type}")
-    assert strategies.split() == ["RollingUpdate"] * 2
+    assert strategies.split() == ["Recreate", "RollingUpdate"]  # the command sets the strategy, the label does not
     crashed = []
     with cluster.writing_rows("mariadb") as mariadb, writing_to_postgres(cluster, "postgres", "row") as postgres:
         for turn in range(2):

@@ -241,12 +241,11 @@ def test_helm_accepts_the_printed_patch_after_the_printed_command(stage):
     deploy()
     old = uid_of(cluster.find_user("data-charted"))
     report = cluster.run_plugin("protect", "deployment/charted", "--yes")
-    first, second = re.findall(r"`hamgr ([^`]+)`", re.search("Not corrected: .*", report)[0])
-    printed = cluster.run_plugin(*second.split())
+    (command,) = re.findall(r"`hamgr ([^`]+)`", re.search("Not corrected: .*", report)[0])
+    printed = cluster.run_plugin(*command.split())
     patch = yaml.safe_load(re.split(r"(?m)^(warn |Checks passed)", printed)[0])  # the checks are on stderr
-    cluster.run_plugin(*first.split(), "--yes")
     assert uid_of(cluster.find_user("data-charted")) == old
-    deployment["spec"]["strategy"] = patch["spec"]["strategy"]
+    deployment["spec"]["strategy"] = {"type": "Recreate"}
     containers = deployment["spec"]["template"]["spec"]["containers"]
     containers[0] = merge_changes(containers[0], patch["spec"]["template"]["spec"]["containers"][0])
     deploy()

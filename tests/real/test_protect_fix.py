@@ -45,7 +45,7 @@ def test_all_patches_cost_one_restart(tmp_path):
             finally:
                 done.set()
                 watcher.join()
-        assert "Corrected: rolling-update, ignores-sigterm, probe-ends-start." in report
+        assert "Corrected: ignores-sigterm, probe-ends-start." in report
         assert "Can fail over: yes" in report
         new = cluster.find_user(claim)
         assert (set().union(*seen), max(map(len, seen))) == ({old, uid_of(new)}, 1)
