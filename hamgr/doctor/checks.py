@@ -15,7 +15,6 @@ from hamgr.cluster.profile_choice import ETCD, LIGHT
 from hamgr.cluster.tree import primitives
 from hamgr.doctor import casualties, fencing, light, needs, protected, services, zones
 from hamgr.doctor.disks import check_protected_disks, check_replica_sizes
-from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
 from hamgr.doctor.platform import check_platform
@@ -40,7 +39,10 @@ def check_rights(facts: Facts) -> Iterator[Finding]:
 
 
 def check_etcd(facts: DaemonFacts) -> Iterator[Finding]:
-    yield from () if facts.etcd is None else check_etcd_members(facts.etcd)
+    if facts.etcd is not None:
+        from hamgr.doctor.etcd import check_etcd_members  # gRPC: only for those who need it
+
+        yield from check_etcd_members(facts.etcd)
     if isinstance(facts, Facts):  # with Kubernetes
         yield from casualties.check_outside_members(facts)
     if facts.etcd_endpoints < _QUORUM_OF:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from hamgr.cluster.image_pulls import Images
 from hamgr.cluster.kube_events import KubeEvents
@@ -17,7 +18,6 @@ from hamgr.kube.objects import Obj
 from hamgr.leader.configuration.config_map import ConfigMapSource
 from hamgr.leader.configuration.copier import Copier
 from hamgr.leader.deps import ControllerDeps
-from hamgr.leader.etcd_watch import EtcdWatch
 from hamgr.leader.signals.generation import GenerationCopy
 from hamgr.leader.signals.leader_lease import LeaderLease
 from hamgr.leader.signals.status_map import StatusMap
@@ -30,6 +30,9 @@ from hamgr.resources.image_recorder import ImageRecorder
 from hamgr.resources.pods.endings import Endings
 from hamgr.store.leadership import Leadership
 from hamgr.threads.chore import Chore
+
+if TYPE_CHECKING:
+    from hamgr.leader.etcd_watch import EtcdWatch
 
 
 class Background:
@@ -79,10 +82,14 @@ class Background:
         )
         self.copier = Copier(self.kube, settings.namespace, deps.store, settings.account)
         self.attachers = AttacherReplacement(self.kube)
-        self.etcd = EtcdWatch(deps.store.config, self.kube, deps.cache)
         self.deleted_namespaces = DeletedNamespaces(self.kube, deps.cache, cluster)
         self.chores: list[Chore] = [self.copier, self.attachers, self.deleted_namespaces]
-        self.chores += () if deps.store.config.in_kubernetes else (self.etcd,)
+        self.etcd: EtcdWatch | None = None
+        if not deps.store.config.in_kubernetes:
+            from hamgr.leader import etcd_watch  # gRPC: only for those who need it
+
+            self.etcd = etcd_watch.EtcdWatch(deps.store.config, self.kube, deps.cache)
+            self.chores.append(self.etcd)
         self.chores.append(ImageRecorder(self.kube, deps.cache, cluster, self.workloads.known))
         self.attacher_lease = AttacherLease(self.kube, deps.cache, deps.clock) if self.kube and deps.cache else None
         self.chores += [self.attacher_lease] if self.attacher_lease else []

@@ -74,7 +74,7 @@ def take_leader_view(
         unheard,
         len(config.endpoints),
         etcd=config,
-        etcd_down=background.etcd.down,
+        etcd_down=background.etcd.down if background.etcd else set(),
         local_etcd={node: member.local_etcd for node, member in members.items()},
         down=down,
         silent=silent,

@@ -8,7 +8,6 @@ from fixtures.checked_world import CheckedWorld
 
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.render.zones import judge_zone_losses
-from hamgr.doctor import checks
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, SERVICE
 from hamgr.store import cluster_names
@@ -74,7 +73,7 @@ def test_an_unknown_member_is_named_with_what_was_not_checked(dns):
 
 
 def test_an_etcd_outside_the_cluster_gets_only_a_note_from_the_doctor(dns, monkeypatch):
-    monkeypatch.setattr(checks, "check_etcd_members", lambda _config: ())
+    monkeypatch.setattr("hamgr.doctor.etcd.check_etcd_members", lambda _config: ())
     dns |= OUTSIDE
     world = make_world()
     assert not judge(world)[1].findings
