@@ -134,6 +134,9 @@ class Agent:
     footprint: Footprint = field(default=DEFAULT_FOOTPRINT, compare=False, kw_only=True, repr=False)
 
 
+FENCER = Agent("stonith", "hamgr")  # of the built-in resource `fencing`
+
+
 @dataclass(frozen=True, slots=True)
 class Op:
     """An operation as configured for a primitive."""

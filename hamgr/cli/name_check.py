@@ -32,7 +32,7 @@ def require_resource(store: Store, name: str) -> None:
     """Raises CommandError when the leader's status knows no such resource."""
     status = published(store)
     names = [resource.id for resource in all_resources(status.resources)]
-    if names and name not in (*names, *map(base_of, names)) and not find_workload(store, name):
+    if (names or status.nodes) and name not in (*names, *map(base_of, names)) and not find_workload(store, name):
         workloads = [each.id for each in status.protected]
         raise CommandError(explain_unknown_resource(name, names, workloads), Exit.NO_OBJECT)
 

@@ -9,7 +9,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from itertools import chain
 from typing import Any
 
 from hamgr.cib import history
@@ -22,9 +21,8 @@ from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import NO_FENCE, SHOWN_AS_BANS, NodeRule
 from hamgr.cluster.records import Records
 from hamgr.cluster.state import ClusterState
-from hamgr.cluster.tree import Configured, attributes_of
+from hamgr.cluster.tree import Configured, attributes_of, has_resources
 from hamgr.clusterfile.agents import Agents
-from hamgr.clusterfile.build.build import FENCER
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import home_of
 
@@ -115,14 +113,8 @@ class Cluster:
     @property
     def has_resources(self) -> bool:
         """Whether the file has a resource or a fence device, or one is still on record."""
-
-        def find() -> bool:
-            configured = (each.agent for each in self.configured.primitives.values())
-            recorded = (entry.agent for state in states.values() for entry in state.resources)
-            return any(agent != FENCER for agent in chain(configured, recorded))
-
         states = self._state.records.states
-        return self._has_resources.of((self.configuration, states), find)
+        return self._has_resources.of((self.configuration, states), lambda: has_resources(self.configured, states))
 
     @property
     def agents(self) -> Agents:

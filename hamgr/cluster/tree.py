@@ -4,10 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields, is_dataclass, replace
+from itertools import chain
 
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of, for_instance
-from hamgr.cib.model import Bundle, Cib, Clone, DateExpression, Group, Node, NvSet, Primitive, Resource
+from hamgr.cib.model import (
+    FENCER,
+    Bundle,
+    Cib,
+    Clone,
+    DateExpression,
+    Group,
+    Node,
+    NodeState,
+    NvSet,
+    Primitive,
+    Resource,
+)
 
 
 def tree(resource: Resource) -> Iterator[Resource]:
@@ -151,3 +164,10 @@ def list_ancestry(cib: Cib, name: str) -> list[Resource]:
 def inherit_meta(cib: Cib, name: str) -> dict[str, str]:
     """Return a resource's meta-attributes, with those of its parents and the defaults."""
     return flatten((*(nvset for part in list_ancestry(cib, name) for nvset in part.meta), *cib.rsc_defaults))
+
+
+def has_resources(configured: Configured, states: Mapping[str, NodeState]) -> bool:
+    """Return whether anything but the built-in fencing is configured, or on record for a node."""
+    agents = (each.agent for each in configured.primitives.values())
+    recorded = (entry.agent for state in states.values() for entry in state.resources)
+    return any(agent != FENCER for agent in chain(agents, recorded))

@@ -19,37 +19,37 @@ FAULTS = {  # by the name of the scenario that shows each
     ),
     "forced-delete-called-intact": revert(
         "false-intact",
-        ("api/_data_verdict", "return cls.parse(stored)", "return cls.KEPT"),
+        ("api/data_verdict", 'return cls.parse(up.data.get("verdict"))', "return cls.KEPT"),
     ),
     "drain-outage-unreported": revert(
         "outage-unrecorded",
-        ("controller/protection/_ledgers", "(run := ledger.run) is not None", "run := None"),
-        ("controller/protection/service_watch", " or self._recall_deleted_server(workload, claim, users)", ""),
+        ("protect/reports/ledgers", "(run := ledger.run) is not None", "run := None"),
+        ("protect/watch/service_watch", " or self._recall_deleted_server(workload, claim, users)", ""),
     ),
     "all-clear-while-down": revert(
         "false-all-clear",
         ("api/verdict", "Verdict(MOVING) if is_down", "verdict if is_down"),
-        ("controller/status/protection_alerts", "name in doubted", "False"),
+        ("leader/status/protection_alerts", "name in doubted", "False"),
     ),
-    "short-cut-moves-server": revert("working-server-stopped", ("planner/fence_cost", "min(move_s, _LONGEST_S)", "0")),
+    "short-cut-moves-server": revert("working-server-stopped", ("nodes/fence_cost", "min(move_s, _LONGEST_S)", "0")),
     "closed-kubelet-port-fences-healthy": revert(
         "needless-restart",
-        ("controller/nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
+        ("nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
     ),
     "node-deleted-before-fence": revert(
         "yes-without-failover",
-        ("controller/round/leaving_nodes", "in catalog.list_placements(node)]", "in ()]"),
-        ("controller/round/leaving_nodes", "if file.admits_any_node else", "if False else"),
+        ("leader/leaving_nodes", "in catalog.list_placements(node)]", "in ()]"),
+        ("leader/leaving_nodes", "if file.admits_any_node else", "if False else"),
     ),
     "failover-stuck-on-bad-spare": revert(
-        "yes-without-failover", ("controller/protection/symptoms", "        _check_start(seen, pod),\n", "")
+        "yes-without-failover", ("protect/sick/symptoms", "        _check_start(seen, pod),\n", "")
     ),
     "hung-disk-stays": revert(
         "yes-without-failover",
-        ("controller/protection/symptoms", "kill = _check_kill(seen, pod, servers)", "kill = None"),
+        ("protect/sick/symptoms", "kill = _check_kill(seen, pod, servers)", "kill = None"),
     ),
     "application-dies-with-node": revert(
-        "stays-down", ("controller/protection/diskless", "self._replacement.note_due(due)", "pass")
+        "stays-down", ("protect/failover/diskless", "self._replacement.note_due(due)", "pass")
     ),
 }
 

@@ -21,8 +21,6 @@ from hamgr.clusterfile.build.sets import model_sets, names_in, option_sets
 from hamgr.clusterfile.fencing import FenceLevel, Fencing
 from hamgr.clusterfile.schema import ClusterSection, NodeEntry
 
-FENCER = model.Agent("stonith", "hamgr")
-
 # Stickiness: a resource stays where it runs when a node comes back. Threshold and timeout: five failures on a node
 # within ten minutes move it elsewhere; a node is forgiven ten minutes after its last failure.
 RESOURCE_DEFAULTS: Mapping[str, str] = {
@@ -71,7 +69,9 @@ def _fencing_resources(
     parts = tuple(_parts(resources))
     own = any(isinstance(one, model.Primitive) and one.agent.standard == "stonith" for one in parts)
     taken = any(one.id == FENCING_ID for one in (*devices, *parts))  # the scheduler takes two of one id for one
-    implicit = () if own or switched_off else (model.Primitive(f"hamgr-{FENCING_ID}" if taken else FENCING_ID, FENCER),)
+    implicit = (
+        () if own or switched_off else (model.Primitive(f"hamgr-{FENCING_ID}" if taken else FENCING_ID, model.FENCER),)
+    )
     return (*implicit, *devices)
 
 

@@ -26,7 +26,7 @@ CLUSTER = "cluster: shop\nnodes: [n1, n2]\nfencing: {levels: [site]}\n"
 @pytest.fixture
 def program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The site's program, with the level `site` installed for it."""
-    (tmp_path / "site.py").write_text(new_file("hamgr/fencer/levels/site.py"))
+    (tmp_path / "site.py").write_text(new_file("hamgr/fencing/fencer/levels/site.py"))
     monkeypatch.setattr(levels, "__path__", [*levels.__path__, str(tmp_path)])
     monkeypatch.setitem(LEVELS, "site", find_levels()["site"])
     path = tmp_path / "is-off"

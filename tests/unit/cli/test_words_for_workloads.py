@@ -19,9 +19,8 @@ NEW_INSTALL = StatusDoc("main", leader="n1", members=1, findings=(Finding("no-co
 PACEMAKER_WORDS = r"(?i)resource|transition|stonith|reboot|(start|move) fencing"
 
 
-@pytest.fixture(scope="module")
-def history():
-    world = ProtectedWorld()
+def record_failover(text=""):
+    world = ProtectedWorld(text)
     world.time = 1.7e9
     world.protect("db", "n3")
     world.pass_time()
@@ -36,9 +35,14 @@ def history():
     return {f"events/{number:012}": each.to_value() for number, each in enumerate(world.events)}
 
 
+@pytest.fixture(scope="module")
+def history():
+    return record_failover()
+
+
 @pytest.fixture
 def hamgr(history, capsys):
-    def run_command(words, code=0, resources=(FENCING,)):
+    def run_command(words, code=0, resources=(), history=history):
         nodes = (NodeStatus("n1", online=True, hamgrd=True),)
         status = StatusDoc("main", leader="n1", nodes=nodes, resources=resources, protected=(WorkloadStatus(DB),))
         store = PublishedStore("main", history | {"status": status.to_value()})
@@ -57,8 +61,10 @@ def test_a_failover_is_told_without_pacemakers_words(hamgr, command):
 
 @pytest.mark.parametrize("command", ["events", "incident"])
 def test_json_and_clusters_with_resources_keep_the_transitions(hamgr, command):
-    assert "transition" in hamgr(f"{command} -o json")
-    assert "transition" in hamgr(command, resources=(FENCING, ResourceStatus("ip")))
+    planned = record_failover("resources: [{id: ip, agent: dummy}]\n")
+    assert "transition" not in hamgr(command, history=planned)
+    assert "transition" in hamgr(f"{command} -o json", history=planned)
+    assert "transition" in hamgr(command, resources=(FENCING, ResourceStatus("ip")), history=planned)
 
 
 @pytest.mark.parametrize("command", ["why bd", "events --resource bd"])

@@ -65,10 +65,11 @@ def run(patched: Path, code: str) -> str:
         ),
         pytest.param(
             "from fixtures.leader_world import World\n"
+            "from fixtures.supply import supply\n"
             "from hamgr.leader.requests.handlers import RequestHandlers\n"
             "from hamgr.store.requests import Request\n"
             "world = World(); world.settle(); before = world.parts.transitions.changes\n"
-            "handlers = RequestHandlers(world.parts, world.leader, None, None)\n"
+            "handlers = supply(RequestHandlers, world.parts, world.leader, None, None)\n"
             "answer = handlers.carry_out(Request('1', 'recheck', {}, 'root@n2', 0.0))\n"
             "print(answer, world.parts.transitions.changes - before)",
             "{} 1",

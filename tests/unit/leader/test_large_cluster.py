@@ -40,7 +40,7 @@ def test_the_scheduler_is_not_asked_about_the_loss_of_nodes_without_resources(wo
     for _ in world.parts.cluster.nodes:
         outlook.advance()
     assert outlook.is_complete
-    assert len(questions) == 1  # about the node of the fence device
+    assert questions == []
 
 
 def test_a_round_reads_only_the_watched_nodes_that_have_changed(world):

@@ -5,6 +5,7 @@ from fixtures.desk import Desk
 from fixtures.leader_world import FILE, World
 
 from hamgr.cluster.membership import MembershipState
+from hamgr.resources.planner.preview import foresee
 from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 NO_RESOURCES = "cluster: test\nnodes: [n1, n2, n3]\n"
@@ -128,3 +129,12 @@ def test_the_built_in_fencing_that_a_plan_has_started_keeps_no_node_on_record():
     world.settle()
     world.advance()
     assert [world.cluster_state.state(node).resources for node in world.cluster.nodes] == [(), (), ()]
+
+
+def test_a_preview_announces_only_what_the_leader_would_do():
+    world = World.at_rest(NO_RESOURCES)
+    assert foresee(world.leader.resources.observe()).changes == ()
+    world.refusals["n2"] = "maintenance"
+    lose(world, "n2")
+    foresight = foresee(world.leader.resources.observe())
+    assert (len(foresight.changes), foresight.fenced) == (1, ("n2",))

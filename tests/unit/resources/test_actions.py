@@ -14,7 +14,6 @@ from hamgr.cib.history import Result
 from hamgr.cib.model import Agent
 from hamgr.cib.ocf import ExecStatus, Ocf
 from hamgr.cib.transition import GraphAction, Transition
-from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.resources.execution.actions import TransitionActions
@@ -41,7 +40,6 @@ class DemoCluster:
         self.actions = supply(
             TransitionActions,
             self.world.parts,
-            settings=ControllerSettings("n3"),
             cluster_state=self.cluster_state,
             now=lambda: 1000.9,
         )

@@ -42,7 +42,8 @@ def test_instances_stand_below_their_set_with_their_roles():
 
 
 def test_nodes_say_how_they_are():
-    said = [(column.state, column.text) for column in columns(StatusDoc("c", nodes=NODES))]
+    status = StatusDoc("c", nodes=NODES, resources=(ResourceStatus("ip"),))
+    said = [(column.state, column.text) for column in columns(status)]
     assert said == [
         ("online", "online"),
         ("online", "online, without hamgrd"),

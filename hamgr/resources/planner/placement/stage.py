@@ -11,6 +11,7 @@ from hamgr.cib.directives import ForbidPromotion
 from hamgr.cib.model import Cib, ResourceHistory
 from hamgr.cib.transition import GraphAction
 from hamgr.cluster.node_rules import MISMATCH, WAITS, NodeRule
+from hamgr.cluster.tree import has_resources
 from hamgr.resources.executor.sets import promotion_score
 from hamgr.resources.planner.draft import Draft
 from hamgr.resources.planner.eligibility.filters import run_filters
@@ -40,6 +41,9 @@ def place_resources(draft: Draft) -> None:
         _schedule(draft, assembler, rules)
     if _assume_redefined_running(draft):
         _schedule(draft, assembler, rules)
+    if not has_resources(draft.configured, draft.snapshot.records.states):  # a preview: the leader would only fence
+        fences = tuple(line for line in draft.plan.transition.summary if line.task)
+        draft.plan.transition = replace(draft.plan.transition, summary=fences)
 
 
 def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -> None:
