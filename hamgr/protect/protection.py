@@ -114,15 +114,15 @@ class Protection:
             self.chores += (
                 dials,
                 PodNetworks(
-                    settings,
-                    cluster_state,
-                    observations,
-                    protects_workloads,
-                    wake,
-                    clock,
-                    kube,
-                    catalog.cache,
-                    sightings,
+                    settings=settings,
+                    cluster_state=cluster_state,
+                    observations=observations,
+                    protects_workloads=protects_workloads,
+                    wake=wake,
+                    clock=clock,
+                    kube=kube,
+                    cache=catalog.cache,
+                    sightings=sightings,
                 ),
             )
             self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
@@ -137,22 +137,22 @@ class Protection:
         )
         self.diskless = DisklessPods(settings, cluster, observations, clock, fences, nodes, permission, replacement)
         self.failovers = Failovers(
-            settings,
-            cluster,
-            cluster_state,
-            observations,
-            store_delay_s,
-            clock,
-            now,
-            fences,
-            fence_live_node,
-            nodes,
-            permission,
-            self._reporter.take,
-            mover,
-            reports,
-            watch,
-            self.diskless,
+            settings=settings,
+            cluster=cluster,
+            cluster_state=cluster_state,
+            observations=observations,
+            store_delay_s=store_delay_s,
+            clock=clock,
+            now=now,
+            fences=fences,
+            fence_live_node=fence_live_node,
+            nodes=nodes,
+            permission=permission,
+            report=self._reporter.take,
+            mover=mover,
+            reports=reports,
+            watch=watch,
+            diskless=self.diskless,
         )
         self._known = Memo[set[str]]()
         self._namespaces = Memo[set[str]]()

@@ -155,17 +155,17 @@ class Failovers:
         self._latest = {each.id: each for each in records if each.id in self._latest}
         dead_nodes = self._nodes.list_dead_nodes()
         holders = Holders(
-            self._settings,
-            self._cluster_state,
-            self._observations,
-            self._store_delay_s,
-            self._clock,
-            self._now,
-            self._fences,
-            self._fence_live_node,
-            self._permission,
-            dead_nodes,
-            records,
+            settings=self._settings,
+            cluster_state=self._cluster_state,
+            observations=self._observations,
+            store_delay_s=self._store_delay_s,
+            clock=self._clock,
+            now=self._now,
+            fences=self._fences,
+            fence_live_node=self._fence_live_node,
+            permission=self._permission,
+            dead_nodes=dead_nodes,
+            records=records,
         )
 
         self._begin_on_lost_nodes(holders)
