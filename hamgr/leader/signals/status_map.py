@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 import structlog
 
 from hamgr.api.published import FIELD, PREFIXES, STOPPED, name_of, pack
-from hamgr.api.status import VERDICTS, StatusDoc, verdict
+from hamgr.api.status import VERDICTS, StatusDoc, judge_health
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER
@@ -103,9 +103,9 @@ def publish_stop(kube: Kube, namespace: str, store: Store, stop: Mapping[str, st
 
 def _verdict(status: object) -> str:
     """For who looks at the object itself."""
-    if isinstance(status, dict):  # the longest lists have no say in it
-        status = {key: value for key, value in status.items() if key not in ("protected", "notices")}
+    if isinstance(status, dict):  # the longest list has no say in it
+        status = {key: value for key, value in status.items() if key != "protected"}
     try:
-        return VERDICTS[verdict(StatusDoc.from_value(status).found)]
+        return VERDICTS[judge_health(StatusDoc.from_value(status))]
     except ValueError:
         return "unknown"
