@@ -108,7 +108,7 @@ def test_a_newer_store_is_refused(store, tmp_path):
     assert store.read().values == before
 
 
-@pytest.mark.parametrize("release", ["f2f09dcc"])
+@pytest.mark.parametrize("release", ["857167be"])
 @pytest.mark.parametrize("command", ["status --full", "events", "incident --last", "fence history"])
 def test_a_stored_command_of_a_probe_is_not_shown(store, capfd, command):
     quoted = 'Liveness probe failed: command timed out: "mysql -phunter2" timed out after 1s'
