@@ -245,7 +245,7 @@ def on_port(port):
         ("percona/percona-server:8.0", on_port(33060)),
         ("team/mysql:8", {"command": ["/init"]}),
         ("team/mysql:8", {"command": ["sh", "/scripts/init.sh"]}),
-        ("team/mysql:8", {"command": ["python3", "/start.py"]}),
+        ("team/mysql:8", {"command": ["/opt/start.py"]}),
         ("team/postgres:16", {"command": ["/usr/local/bin/start"]}),
         ("team/postgres:15", shell("pg_ctlcluster 15 main start --foreground")),
         ("team/mariadb:10.11", shell("service mariadb start && tail -f /dev/null")),
