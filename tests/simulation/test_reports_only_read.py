@@ -21,8 +21,12 @@ REPORTER = "hamgr/protect/reports/reporter.py"
 
 
 def list_requests(results):
-    """The digest of actions would differ: fewer writes to the store shift the races of the pods that pull images."""
-    return {each["schedule"]: each["requests"] for each in results}
+    """Return each schedule's requests in order, with those about other nodes than the struck one last.
+
+    Fewer writes to the store shift all later random delays. That changes which of two kubelets reports first, and the
+    races of the pods that pull images, so the digest of actions would differ.
+    """
+    return {each["schedule"]: sorted(each["requests"], key=lambda text: "other node" in text) for each in results}
 
 
 @pytest.fixture(scope="module")
