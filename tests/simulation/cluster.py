@@ -13,6 +13,7 @@ from hamgr.api import published
 from hamgr.api.status import StatusDoc
 from hamgr.cli.connection import Target, open_light_store
 from hamgr.cli.leader_client import TIMEOUT_S, ask_through
+from hamgr.kube import attachers
 from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import DEPLOYMENT, SECRET, labels_of, name_of
 from hamgr.kube.pods import is_ready, node_of
@@ -28,6 +29,7 @@ from simulation.store_log import StoreLog
 
 _LOOK_S = 0.3
 _MOST_ORDERS = 6
+_ATTACHER = "csi-attacher"
 
 
 def _make_deployment(replicas):
@@ -50,6 +52,13 @@ def _make_deployment(replicas):
     return {"metadata": {"name": "hamgr"}, "spec": spec}
 
 
+def _make_attacher():
+    labels = {"app": _ATTACHER}
+    container = {"name": _ATTACHER, "image": f"{_ATTACHER}:1", "command": [_ATTACHER, "--leader-election"]}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
+    return {"metadata": {"name": _ATTACHER}, "spec": {"selector": {"matchLabels": labels}, "template": template}}
+
+
 class SimulatedCluster(CampaignCluster):
     """statuses: each that a leader has published, with its time. Frequent questions go straight to the storage."""
 
@@ -66,7 +75,7 @@ class SimulatedCluster(CampaignCluster):
         for kind in (PODS, NODES, ATTACHMENTS):
             self._api.listeners[kind].append(lambda _: kernel.wake(self._waiters))
         self.request("post", SECRET.collection(NAMESPACE), {"metadata": {"name": "hamgr-cluster-files"}})
-        self.request("post", DEPLOYMENT.collection(NAMESPACE), _make_deployment(nodes))
+        self.request("post", DEPLOYMENT.collection(NAMESPACE), _make_deployment(self.daemons))
         self.await_hamgr()
 
     def _note_status(self, event):
@@ -79,7 +88,19 @@ class SimulatedCluster(CampaignCluster):
 
     def install(self, *_):
         """Upgrade hamgr to a new tag of the same image."""
-        self.request("put", DEPLOYMENT.path("hamgr", NAMESPACE), _make_deployment(self._nodes))
+        self.request("put", DEPLOYMENT.path("hamgr", NAMESPACE), _make_deployment(self.daemons))
+
+    def place_attacher(self, node):
+        """From now on, disks move only while the attacher's one pod runs. It starts on this node."""
+
+        def is_up():
+            machines = (each for each in self.sandbox.machines.values() if each.reaches_api())
+            return any(each.app == _ATTACHER for machine in machines for each in machine.containers)
+
+        with self.cordoning(self.list_others(node)):
+            self.request("post", DEPLOYMENT.collection(attachers.NAMESPACE), _make_attacher())
+            self.until(is_up)
+        self.sandbox.plane.is_attacher_up = is_up
 
     def ask_leader(self, request):
         """Give an order as `kubectl hamgr` does, again if no leader answers. Return False if the leader refuses it."""

@@ -24,6 +24,7 @@ def reduce_to_stage(schedule):
     """Return the part of a schedule that decides how its cluster looks before anything happens."""
     cases = tuple(case._replace(order=case.order and Order("restart", 0.0)) for case in schedule.cases)
     kept = {name: getattr(schedule, name) for name in ("strikes_leader", "is_cloud", "has_application")}
+    kept["has_attacher_pod"] = schedule.has_attacher_pod
     return Schedule(
         0, schedule.nodes, "none", cases, closed_ports="always" * (schedule.closed_ports == "always"), **kept
     )
@@ -38,6 +39,10 @@ class SimulatedPlay(Play):
 
     def set_stage(self):
         """Start the workloads, and return their node. Many schedules can continue from here, each in a fork."""
+        if self._schedule.nodes > self._cluster.daemons and not self._schedule.strikes_leader:
+            self._node = next(name for name, each in self._cluster.sandbox.machines.items() if not each.daemons)
+        if self._schedule.has_attacher_pod:
+            self._cluster.place_attacher(self._node)
         self._place_workloads()
         self._cluster.await_whole(len(self._workloads) + self._bystanders)
         time.sleep(_SETTLE_S)
@@ -65,6 +70,12 @@ class SimulatedPlay(Play):
         incidents = read_incidents(cluster.read_published())
         for each in self._others:
             self.found += self._audit_reports(each, incidents)
+
+    def measure_costs(self):
+        """Return the seconds without writes of the first workload and of its twin, and its dials without a greeting."""
+        workload = self._workloads[0]
+        dials = sum(each.ungreeted.total() for each in self._cluster.sandbox.servers if each.app == workload.name)
+        return {"lost_s": workload.measure_lost_s(), "twin_lost_s": workload.twin.measure_lost_s(), "ungreeted": dials}
 
     def _restore_workloads(self):
         """The application and the bystanders must serve too, even while the node is still away."""

@@ -35,7 +35,7 @@ _SHRINK_SEEDS = 3
 class Result(NamedTuple):
     """digest: of every write to the API server and its time. requests: from `Play.describe_requests`.
 
-    actions_digest: from `Witness.digest_actions`.
+    actions_digest: from `Witness.digest_actions`. costs: from `SimulatedPlay.measure_costs`.
     """
 
     schedule: object
@@ -45,6 +45,7 @@ class Result(NamedTuple):
     timeline: str = ""
     requests: tuple = ()
     actions_digest: int = 0
+    costs: dict | None = None
 
     def list_rules(self):
         return sorted({line.partition(":")[0] for line in self.found})
@@ -145,7 +146,9 @@ def _play(cluster, node, schedule, wants_timeline):
         kernel.crashes.append(traceback.format_exc())
     found = [*play.found, *(f"{EXCEPTION}: {each}" for each in kernel.crashes[:1])]
     timeline = _format_timeline(cluster, play, began) if wants_timeline else ""
-    result = Result(schedule, found, cluster.sandbox.api.digest, time.time() - began, timeline)
+    result = Result(
+        schedule, found, cluster.sandbox.api.digest, time.time() - began, timeline, costs=play.measure_costs()
+    )
     return [result._replace(requests=play.describe_requests(), actions_digest=play.witness.digest_actions())]
 
 
@@ -156,7 +159,7 @@ def _format_timeline(cluster, play, began):
         for each in incident.outages:
             bound = "at most" if each.served else "or more"
             lines.append(f"    {each.resource}: {each.took_s} s {bound}, since {each.since_by}")
-    return "\n".join((*lines, *play.summary))
+    return "\n".join((*lines, *play.summary, f"costs: {play.measure_costs()}"))
 
 
 _listeners = []

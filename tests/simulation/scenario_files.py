@@ -9,7 +9,7 @@ from fixtures.protected_campaign.schedules import SICK_FAULTS, Case, Order, Sche
 _MOST_CASES = 4
 _TYPES = {bool: (bool, "true or false"), int: (int, "a whole number"), float: (int | float, "a number")}
 _CHOICES = {
-    "nodes": (2, 3),
+    "nodes": (2, 3, 4),
     "fault": (*schedules.FAULTS, *SICK_FAULTS, "none"),
     "returns": (*schedules.RETURNS, ""),
     "deletion": schedules.DELETIONS,
@@ -73,8 +73,14 @@ def _parse_fields(fields, kind, actions):
 
 def _parse_twist(text):
     event, delay, phase = _match(r"(.+) ([\d.]+) s after the (\w+)", text, "kill the leader 0.5 s after the detach")
-    _require_choice("a twist", event, (*schedules.TWISTS, *schedules.SIMULATED_TWISTS, *schedules.GUARD_TWISTS))
     _require_choice("the phase", phase, schedules.PHASES)
+    if found := re.fullmatch(r"(.+) (?:for (\d+(?:\.\d+)?)|by ([+-]?\d+(?:\.\d+)?)) s", event):
+        kind, choices = ("length", schedules.TIMED_TWISTS) if found[2] else ("step", schedules.CLOCK_TWISTS)
+        _require_choice(f"a twist with a {kind}", found[1], choices)
+        return Twist(found[1], phase, float(delay), float(found[2] or found[3]))
+    if event in (*schedules.TIMED_TWISTS, *schedules.CLOCK_TWISTS):
+        raise ValueError(f"{event!r} must be followed by '{'by' if event in schedules.CLOCK_TWISTS else 'for'} N s'")
+    _require_choice("a twist", event, (*schedules.TWISTS, *schedules.SIMULATED_TWISTS, *schedules.GUARD_TWISTS))
     return Twist(event, phase, float(delay))
 
 
@@ -104,7 +110,7 @@ def list_simpler(schedule):
             schedule._replace(cases=(*cases[:at], each, *cases[at + 1 :])) for each in _reset_each(case, needed)
         )
     if schedule.nodes > 2 and not is_sick:
-        yield schedule._replace(nodes=2)
+        yield schedule._replace(nodes=schedule.nodes - 1)
 
 
 def _reset_each(value, needed):

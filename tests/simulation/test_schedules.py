@@ -72,6 +72,8 @@ def test_a_scenario_file_describes_its_schedule_completely():
         ({"cases": [{"kind": "claim", "order": "drain at +1 s"}]}, "the action must be one of 'restart'"),
         ({"order": "drain"}, "does not have the form"),
         ({"twists": ["kill teh leader 1 s after the taint"]}, "a twist must be one of 'kill the leader'"),
+        ({"twists": ["stall hamgrd 1 s after the taint"]}, "must be followed by 'for N s'"),
+        ({"twists": ["stall hamgrd by 5 s 1 s after the taint"]}, "a twist with a step must be one of"),
     ],
 )
 def test_a_mistake_in_a_scenario_file_is_named(change, refusal):

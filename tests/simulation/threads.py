@@ -15,6 +15,7 @@ from itertools import count
 from greenlet import getcurrent
 
 from simulation import kernel
+from simulation.model.clocks import read_wall_clock
 
 
 class Lock:
@@ -148,7 +149,7 @@ def install():
     threading._after_fork.__code__ = (lambda: None).__code__  # unlike real threads, these survive a fork
     threading._shutdown = lambda: None  # it would take the main thread for another one, and wait for it
     time.monotonic = threading._time = queue.time = lambda: kernel.now
-    time.time, time.time_ns = lambda: kernel.EPOCH + kernel.now, lambda: int(time.time() * 1e9)
+    time.time, time.time_ns = read_wall_clock, lambda: int(time.time() * 1e9)
     time.clock_gettime = lambda clock: 0.0 if clock == time.CLOCK_THREAD_CPUTIME_ID else kernel.now
     time.thread_time, time.pthread_getcpuclockid = lambda: 0.0, lambda _: time.CLOCK_THREAD_CPUTIME_ID
     time.sleep = _sleep

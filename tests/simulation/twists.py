@@ -14,6 +14,7 @@ from hamgr.kube.objects import DEPLOYMENT
 from simulation import kernel
 from simulation.model.api import ATTACHMENTS, LEASES, NODES, PODS
 from simulation.model.machine import LATE_STATUS, SEVERED
+from simulation.node_twists import NodeTwists
 
 _DELAY_S = 1.0, 12.0
 _FROZEN_S = 2.0, 20.0  # from less than the leader's lease to more than a failover
@@ -33,6 +34,14 @@ class SimulatedTwists(Twists):
         self.blind = []
         self.maintenance = []
         self.forbidden_s = 0.0
+
+    def _play_twist(self, twist):
+        if twist.amount_s is None:
+            super()._play_twist(twist)
+            return
+        self.has_hurt_server = True
+        NodeTwists(self._cluster, self._workload, self._world.host(self._node)).play(twist.event, twist.amount_s)
+        self._note(f"twist: end of '{twist.event}'")
 
     def _play(self, event, chance):
         match event:

@@ -6,10 +6,11 @@ import time
 import zlib
 from collections import defaultdict
 from dataclasses import dataclass
+from itertools import pairwise
 from math import inf
 from typing import NamedTuple
 
-from fixtures.failover_audits import DELETE, DETACH, Act, Run
+from fixtures.failover_audits import DELETE, DETACH, Act, Run, list_times
 from fixtures.protected_campaign.workloads import ProtectedWorkload, Workload
 
 from hamgr.kube.objects import is_terminating, labels_of, name_of, uid_of
@@ -108,6 +109,10 @@ class WatchedWorkload(Workload):
 
     def list_writes(self):
         return self._writes
+
+    def measure_lost_s(self):
+        pauses = (later - at for at, later in pairwise([*list_times(self._writes), time.time()]))
+        return round(sum(each for each in pauses if each > 2 * _PACE_S), 1)
 
     def read_runs(self):
         own = (each for each in self._world.servers if self._is_own(each) and each.ended > each.began)

@@ -2,7 +2,7 @@
 
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 from math import inf
 from pathlib import Path
 
@@ -51,6 +51,10 @@ class Container:
     def is_hung(self):
         return any(each.is_hung for each in self.mounts)
 
+    def can_greet(self):
+        """As MariaDB does, it greets with a disk that hangs, is read-only or has been detached."""
+        return self.is_listening and not self.process.is_stopped
+
     def can_write(self):
         return all(each.is_writable for each in self.mounts)
 
@@ -92,9 +96,16 @@ class Container:
 
 
 class Server(Container):
-    """Like the real campaign's server, it takes no lock on its disk. worked_at: when a client last could use it."""
+    """Like the real campaign's server, it takes no lock on its disk. worked_at: when a client last could use it.
+
+    ungreeted: by node, the dials that got no greeting from it while it listened.
+    """
 
     worked_at = -inf
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.ungreeted = Counter()
 
     def run(self):
         servers = self.machine.world.servers
@@ -115,7 +126,7 @@ class Server(Container):
         self._exit(0)
 
     def is_working(self):
-        return self.is_listening and self.machine.has_pod_network() and self.can_write()
+        return self.can_greet() and self.machine.reaches_clients() and self.can_write()
 
 
 class Hamgrd(Container):

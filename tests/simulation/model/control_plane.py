@@ -1,6 +1,7 @@
 """Runs the sandbox's controllers, scheduler, attacher and provisioner on the virtual clock."""
 
 import asyncio
+from contextlib import closing
 from functools import partial
 
 from hamgr_sandbox import client, seed
@@ -49,23 +50,25 @@ class Client(client.Client):
 
     async def raw(self, method, path, *, body=None, params=None, content_type="application/json", headers=None):
         await asyncio.sleep(kernel.chance.uniform(0.003, 0.015))
-        while self._plane.frozen & {"apiserver", "scheduler" if path.endswith("/binding") else self._program}:
+        while not self._plane.can_request("scheduler" if path.endswith("/binding") else self._program):
             await asyncio.sleep(0.1)
         answer = self._plane.api.serve(method, path, dict(params or {}), body, content_type)
         return answer.status, answer.value
 
     async def watch(self, path, **params):
         events = asyncio.Queue()
-        Watch(self._plane.api, path, params, lambda kind, item: events.put_nowait({"type": kind, "object": item}))
-        while True:
-            yield await events.get()
+        api = self._plane.api
+        with closing(Watch(api, path, params, lambda kind, item: events.put_nowait({"type": kind, "object": item}))):
+            while True:
+                yield await events.get()
 
 
 class ControlPlane:
-    """frozen: the programs that make and answer no requests."""
+    """frozen: the programs that make and answer no requests. is_attacher_up: a function, for one in a pod."""
 
     def __init__(self, storage):
         self.frozen, self._loop, self._process = set(), Loop(), kernel.Process()
+        self.is_attacher_up = lambda: True
         kernel.spawn(self._loop.run_forever, self._process)
         kernel.wait(0)
         self.api = Api()
@@ -74,16 +77,27 @@ class ControlPlane:
         # The sandbox's API server mounts this ConfigMap into every pod.
         authority = {"metadata": {"name": "openshift-service-ca.crt"}, "data": {"service-ca.crt": "none"}}
         self.api.request("post", CONFIG_MAP.collection("default"), authority)
-        controllers, attacher = Client(self, "controllers"), Client(self, "attacher")
-        cluster, options = Cluster(controllers, Recorder(controllers)), parser().parse_args(["--disable=endpointslice"])
+        self.start_controllers()
+        attacher = Client(self, "attacher")
         programs = (
-            run_controllers(cluster, make_controllers(cluster, options)),
             Attacher(attacher, storage, storage.latencies, lambda: storage.faults).run(),
             Provisioner(attacher, storage).run(),
         )
         self._tasks = list(map(self._loop.create_task, programs))
         self.api.listeners[_JOBS].append(self._start_job)
         self.api.listeners[PODS].append(self._retry_job)
+
+    def start_controllers(self):
+        """They give every node a new grace period."""
+        controllers = Client(self, "controllers")
+        cluster, options = Cluster(controllers, Recorder(controllers)), parser().parse_args(["--disable=endpointslice"])
+        self._controllers = self._loop.create_task(run_controllers(cluster, make_controllers(cluster, options)))
+
+    def stop_controllers(self):
+        self._controllers.cancel()
+
+    def can_request(self, program):
+        return self.frozen.isdisjoint(("apiserver", program)) and (program != "attacher" or self.is_attacher_up())
 
     def resume_after_fork(self):
         asyncio._set_running_loop(self._loop)

@@ -1,7 +1,7 @@
 """A kubelet's dealings with the API server: its watch, its Lease, and its reports on the node and the pods."""
 
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 
 from hamgr_sandbox.client import ApiError
@@ -43,6 +43,15 @@ class Kubelet:
 
     def register_again(self):
         kernel.spawn(self._register, self.process)
+
+    @contextmanager
+    def stopping(self):
+        """Its port refuses connections, and the containers run on."""
+        self.is_listening = False
+        with self.machine.pausing([self.process]):
+            yield
+        self.is_listening = True
+        self.register_again()
 
     def _await_api(self):
         time.sleep(kernel.chance.uniform(0.003, 0.02))

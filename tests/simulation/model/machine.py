@@ -1,6 +1,8 @@
 """One node's machine: its faults, mounts and containers. It has the interface of the sandbox's `Host`."""
 
 import time
+from collections import Counter
+from contextlib import contextmanager
 from itertools import count
 
 from simulation import kernel
@@ -8,6 +10,8 @@ from simulation.model.kubelet import Kubelet
 
 OFF, FROZEN, CUT = "off", "frozen", "cut"
 SEVERED = "severed"  # cut off by a twist, which the repair of a fault must not end
+NO_API = "no control plane"
+MUTE, DEAF = "mute", "deaf"  # its packets to the other nodes are lost, or theirs to it
 POD_NETWORK, RUNTIME, CSI, LATE_STATUS = "pod network", "runtime", "csi", "late statuses"
 
 
@@ -16,6 +20,7 @@ class Machine:
 
     daemons: each hamgrd that has run there. freed_at: when each address of a pod was given up.
     paused: the processes that are frozen although the machine may run.
+    clock_steps: when its wall clock was stepped, and by how many seconds.
     """
 
     def __init__(self, world, name):
@@ -23,7 +28,7 @@ class Machine:
         self.address = f"10.0.0.{self.number}"
         self.faults, self.is_silent, self.silences = {OFF}, True, [[time.time(), None]]
         self.mounts, self.containers, self.kubelet, self.daemons, self.freed_at = {}, [], None, [], {}
-        self.paused = []
+        self.paused, self.clock_steps, self._cut_links, self._causes = [], [], [], Counter()
         self._boots, self._pod_numbers, self._waiters, self._processes = count(1), count(1), [], []
 
     def announce(self):
@@ -43,6 +48,30 @@ class Machine:
         self.update_processes()
         self.announce()
 
+    @contextmanager
+    def suffering(self, fault):
+        """The fault lasts until the last twist that has caused it ends."""
+        self._causes[fault] += 1
+        self.set_fault(fault, is_on=True)
+        yield
+        self._causes[fault] -= 1
+        self.set_fault(fault, is_on=self._causes[fault] > 0)
+
+    @contextmanager
+    def pausing(self, processes):
+        self.paused += processes
+        self.update_processes()
+        yield
+        for process in processes:
+            self.paused.remove(process)
+        self.update_processes()
+
+    @contextmanager
+    def cutting_link(self, other):
+        self._cut_links.append(other)
+        yield
+        self._cut_links.remove(other)
+
     def update_processes(self):
         for process in self._processes:
             if FROZEN in self.faults or process in self.paused:
@@ -53,8 +82,21 @@ class Machine:
     def has_pod_network(self):
         return not self.is_silent and POD_NETWORK not in self.faults
 
+    def reaches_clients(self):
+        """The clients are on other nodes."""
+        return self.has_pod_network() and self.faults.isdisjoint((MUTE, DEAF))
+
+    def has_link_to(self, other):
+        """Return whether no cut between nodes drops its packets to the other machine."""
+        is_cut = MUTE in self.faults or DEAF in other.faults or other in self._cut_links or self in other._cut_links
+        return other is self or not is_cut
+
     def reaches_api(self):
-        return not self.is_silent and "apiserver" not in self.world.plane.frozen
+        return not self.is_silent and NO_API not in self.faults and "apiserver" not in self.world.plane.frozen
+
+    def measure_skew_s(self, at):
+        """Return by how much its wall clock was ahead at that true time."""
+        return sum(by_s for stepped_at, by_s in self.clock_steps if stepped_at <= at)
 
     def has_runtime(self):
         return RUNTIME not in self.faults

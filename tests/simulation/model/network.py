@@ -1,6 +1,7 @@
 """Replaces hamgrd's sockets: to the API server, its peers, the kubelets, the pods and the recipients of alerts."""
 
 import os
+import sys
 import time
 from collections import deque
 from math import inf
@@ -12,19 +13,17 @@ from pydantic_core import to_json
 
 from hamgr.alerts.sender import AlertSender
 from hamgr.daemon import heartbeats, mounts, wiring
-from hamgr.kube import connection, kubelets
+from hamgr.kube import connection, kubelets, pod_ports
 from hamgr.kube.kubelets import Heard
 from hamgr.nodes.heartbeat.exchange import Exchange
 from hamgr.nodes.heartbeat.message import seal, unseal
-from hamgr.protect.sick.pod_networks import PodNetworks
-from hamgr.protect.watch.pod_dials import PodDials
-from hamgr.protect.watch.unready_dials import UnreadyDials
 from simulation import kernel
 from simulation.model.api import Watch
+from simulation.model.containers import Server
 
 _SERVER = "http://api"
 _DEAD_PEER_S = 5.0  # hamgr's TCP_USER_TIMEOUT
-_DIAL_S, _ROUND_TRIP_S = 1.5, 0.001
+_DIAL_S, _GREETING_S, _ROUND_TRIP_S = 1.5, 3.0, 0.001
 _LOST_SHARE = 0.3
 
 
@@ -45,6 +44,7 @@ class Laptop:
     """Stands for both the container and the machine of an operator's command. No fault of a node reaches it."""
 
     resumed_at = -inf
+    clock_steps = ()
 
     def __init__(self, world):
         self.machine = self
@@ -79,8 +79,8 @@ class Network:
         wiring.open_sockets = lambda *_: _HeartbeatSockets(self, find_caller())
         Exchange._answer_until, heartbeats.ask = _answer_heartbeats, self._ask_for_heartbeat
         kubelets.dial_port = self._dial_kubelet
-        PodDials.__init__.__defaults__ = PodNetworks.__init__.__defaults__ = (self._dial_pod,)
-        UnreadyDials.__init__.__defaults__ = (self._dial_pod,)
+        _replace_in_hamgr(pod_ports.dial_pod, self._dial_pod)
+        _replace_in_hamgr(pod_ports.reach_pod, self._reach_pod)
         AlertSender.tell, AlertSender.is_selected = lambda _, event: self.on_alert(event), lambda *_: True
         # This thread polls a pipe. In the light profile, only `hamgr report` and drills have questions for it.
         mounts.MountReporter._answer_for_long = lambda reporter, _: reporter._stop.wait()
@@ -111,12 +111,20 @@ class Network:
     def close(self):
         pass
 
-    def find_route(self, address):
-        """Return the machine that has this address of a node or a pod, if the caller's packets reach it."""
+    def _find_machine(self, address):
         _, is_pod, subnet, host = address.partition(":")[0].split(".")
-        own, machine = find_caller().machine, self._world.machines[f"n{subnet if is_pod == '1' else host}"]
-        is_open = machine.has_pod_network() if is_pod == "1" else not machine.is_silent
-        return machine if machine is own or (is_open and own.has_pod_network()) else None
+        return self._world.machines[f"n{subnet if is_pod == '1' else host}"]
+
+    def find_receiver(self, address):
+        """Return the machine that has this address of a node or a pod, if the caller's packets reach it."""
+        own, machine = find_caller().machine, self._find_machine(address)
+        is_open = not machine.is_silent if address == machine.address else machine.has_pod_network()
+        return machine if machine is own or (is_open and own.has_pod_network() and own.has_link_to(machine)) else None
+
+    def find_route(self, address):
+        """A connection also needs the way back."""
+        machine = self.find_receiver(address)
+        return machine if machine and machine.has_link_to(find_caller().machine) else None
 
     def _connect(self, address, timeout_s):
         machine = self.find_route(address)
@@ -136,18 +144,34 @@ class Network:
         hearing.note(unseal(seal(exchange._hearing.next_beat(), key), key), kernel.now, began)
         return Heard.ANSWER
 
-    def _dial_kubelet(self, address, _port, connect_s=1.0, _handshake_s=1.0):
+    def _dial_kubelet(self, address, _port, connect_s=1.0, handshake_s=1.0):
         if self.are_kubelet_ports_closed:
             time.sleep(connect_s)
         elif machine := self._connect(address, connect_s):
-            return Heard.ANSWER if machine.kubelet.is_listening else Heard.REFUSAL
+            if not machine.kubelet.is_listening:
+                return Heard.REFUSAL
+            if not machine.kubelet.process.is_stopped:
+                return Heard.ANSWER
+            time.sleep(handshake_s)
         return Heard.SILENCE
 
-    def _dial_pod(self, address, _port):
-        if not (machine := self._connect(address, _DIAL_S)):
+    def _reach_pod(self, address, _port, connect_s=_DIAL_S):
+        """The kernel accepts a connection for a process that is frozen."""
+        if not (machine := self._connect(address, connect_s)):
             return Heard.SILENCE
         container = _find_container(machine, address)
-        return Heard.ANSWER if container and container.is_listening else self._refuse(machine, address, _DIAL_S)
+        return Heard.ANSWER if container and container.is_listening else self._refuse(machine, address, connect_s)
+
+    def _dial_pod(self, address, port, connect_s=_DIAL_S, greeting_s=_GREETING_S):
+        container = _find_container(self._find_machine(address), address)
+        was_listening = isinstance(container, Server) and container.is_listening
+        heard = self._reach_pod(address, port, connect_s)
+        if heard is Heard.ANSWER and container and container.process.is_stopped:
+            time.sleep(greeting_s)
+            heard = Heard.SILENCE
+        if was_listening and heard is Heard.SILENCE:
+            container.ungreeted[find_caller().machine.name] += 1
+        return heard
 
     def _refuse(self, machine, address, timeout_s):
         """Only a pod that still has its sandbox refuses a connection."""
@@ -157,6 +181,16 @@ class Network:
             return Heard.REFUSAL
         time.sleep(timeout_s)
         return Heard.SILENCE
+
+
+def _replace_in_hamgr(function, stand_in):
+    """Also where a module has imported the function, or a constructor has it as a default."""
+    for module in [each for name, each in sys.modules.items() if name.startswith("hamgr.")]:
+        for name, value in list(vars(module).items()):
+            if value is function:
+                setattr(module, name, stand_in)
+            elif isinstance(value, type) and (defaults := getattr(value.__init__, "__defaults__", None)):
+                value.__init__.__defaults__ = tuple(stand_in if each is function else each for each in defaults)
 
 
 def _find_container(machine, address):
@@ -175,7 +209,7 @@ class _HeartbeatSockets:
         self.address, self.udp = f"{container.address}:{heartbeats.PORT}", self
 
     def sendto(self, packet, address):
-        if (machine := self._network.find_route(address[0])) and (peer := _find_container(machine, address[0])):
+        if (machine := self._network.find_receiver(address[0])) and (peer := _find_container(machine, address[0])):
             peer.packets.append(packet)
 
     def recv(self, _size):
