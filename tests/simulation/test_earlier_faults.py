@@ -23,7 +23,7 @@ FAULTS = {  # by the name of the scenario that shows each
     ),
     "drain-outage-unreported": revert(
         "outage-unrecorded",
-        ("protect/reports/ledgers", "(run := ledger.run) is not None", "run := None"),
+        ("protect/watch/service_watch", "self.last_runs.list_with_pods(workload)", "()"),
         ("protect/watch/service_watch", " or self._recall_deleted_server(workload, claim, users)", ""),
     ),
     "all-clear-while-down": revert(
