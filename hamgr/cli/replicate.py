@@ -37,7 +37,7 @@ What a pair costs:
     (docs/modes/replication-safety.md).
   * The replica does not sync its relay log (sync_relay_log: false). If both servers crash, the pair waits for the
     primary's disk.
-  * A second disk and a second server. All tables must be InnoDB.
+  * A second disk and a second server. All tables must be InnoDB. Other files on the claim are not copied.
   * The server gets the database hamgr, for a write probe, and an account for the replica.
 Expected downtime: one restart. The replica is copied while the primary serves."""
 
@@ -79,7 +79,7 @@ def _check(replication: replicating.Replication, *, only_prints: bool) -> None:
     replication.check()
     with tolerate_absent_leader(lambda why: warnings.extend(replication.guess_server(why)), only_prints=only_prints):
         warnings += replication.check_server()
-    for warning in warnings:
+    for warning in (*warnings, *replication.check_pod()):
         warn(warning)
 
 

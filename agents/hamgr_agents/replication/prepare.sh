@@ -98,6 +98,53 @@ keep_logs() { # the binary logs of data that are about to go: they may have what
     say "the binary logs until now are kept in $kept for 30 days"
 }
 
+set_aside() { # move what is not the server's out of its way, for good: set_aside NAME
+    aside=${aside:-$saved/files-$(date +%Y%m%d-%H%M%S)}
+    mkdir -p "$aside"
+    mv --backup=numbered -t "$aside" "$data/$1"
+    say "what $1 had besides the server's files is kept in $aside"
+}
+
+delete_tables() { # delete_tables DIRECTORY. An export may end in .CSV too, but has no .CSM beside it.
+    for table in "$1"/*.CSM; do
+        [ ! -f "$table" ] || rm -f "${table%.CSM}.CSV"
+    done
+    find "$1" -maxdepth 1 ! -type d -regextype posix-extended \
+        -regex '.*(/db[.]opt|[.](frm|ibd|isl|par|MYD|MYI|MAD|MAI|MRG|TRG|TRN|ARM|ARZ|CSM))' -delete
+}
+
+could_be_read_as_data() { # could_be_read_as_data DIRECTORY
+    find "$1" -mindepth 1 -maxdepth 1 -regextype posix-extended \
+        -regex '.*(/(db[.]opt|ibdata1|ib_logfile0|undo001|aria_log_control)|[.](frm|ibd))' -print -quit | grep -q .
+}
+
+# Deletes only what is known to be the server's. Other files stay in place, because my.cnf may name a key or a
+# certificate among them. A database's directory must go, or the server would still list that database.
+delete_old_data() {
+    own='ib(data|_logfile|tmp)[0-9]+|ib_buffer_pool|undo[0-9]+|aria_log([.][0-9]+|_control)|tc[.]log|ddl_recovery(-backup)?[.]log'
+    own="$own|(multi-master|master|relay-log)(-.*)?[.]info|relay-bin(-.*)?[.]([0-9]+|index)|[.]my-healthcheck[.]cnf"
+    own="$own|(mysql|mariadb)_upgrade_info|backup-my[.]cnf|(xtrabackup|mariadb_backup)_([a-z]+_)*(info|checkpoints|innodb)"
+    find "$data" -mindepth 1 -maxdepth 1 ! -type d -regextype posix-extended -regex ".*/($own)" -delete
+    rm -rf "$data/$HAMGR_LOG.index" "$data/$HAMGR_LOG.state" "$data/$HAMGR_LOG".*[0-9].idx "$data/#rocksdb" \
+        "$data/#binlog_cache_files"
+    for directory in "$data"/*; do
+        name=${directory##*/}
+        case $name in hamgr-* | lost+found) continue ;; esac
+        [ -d "$directory" ] && [ ! -L "$directory" ] && could_be_read_as_data "$directory" || continue
+        # The server encodes all other characters, so `shop.bak` is somebody's copy of a database.
+        case $name in *[!A-Za-z0-9_@]*) ;; *) [ ! -e "$directory/db.opt" ] || delete_tables "$directory" ;; esac
+        rmdir "$directory" 2>/dev/null || set_aside "$name"
+    done
+}
+
+move_into_place() { # move_into_place PATH: a file or directory of the copy
+    name=${1##*/}
+    if [ -e "$data/$name" ] || [ -L "$data/$name" ]; then
+        rmdir "$data/$name" 2>/dev/null || set_aside "$name"
+    fi
+    mv "$1" "$data/$name"
+}
+
 note() { # note FILE TEXT: on the disk before anything else happens
     printf '%s\n' "$2" >"$data/$1.new"
     mv "$data/$1.new" "$data/$1"
@@ -248,13 +295,15 @@ seed() {
     # From here on the copy is whole, and each step may be repeated.
     if [ ! -e "$incoming/hamgr-emptied" ]; then
         [ ! -d "$data/mysql" ] || keep_logs
-        find "$data" -mindepth 1 -maxdepth 1 ! -name 'hamgr-*' ! -name lost+found -exec rm -rf {} +
+        delete_old_data
         touch "$incoming/hamgr-emptied"
         sync -f "$data"
     fi
-    find "$incoming" -mindepth 1 -maxdepth 1 ! -name 'hamgr-*' ! -name mysql ! -name lost+found ! -name '*_binlog_info' \
-        -exec mv -t "$data" {} +
-    [ ! -d "$incoming/mysql" ] || mv "$incoming/mysql" "$data/mysql"
+    for entry in "$incoming"/* "$incoming"/.[!.]*; do
+        case ${entry##*/} in hamgr-* | mysql | lost+found | *_binlog_info) continue ;; esac
+        [ ! -e "$entry" ] || move_into_place "$entry"
+    done
+    [ ! -d "$incoming/mysql" ] || move_into_place "$incoming/mysql"
     cp "$incoming/hamgr-positions.sql" "$run/positions.sql"
     once "$run/positions.sql" "$@"
     [ -z "${HAMGR_REPLACED:-}" ] || note hamgr-replaced "$HAMGR_REPLACED" # nothing is left of what that start would undo

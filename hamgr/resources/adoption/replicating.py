@@ -35,6 +35,7 @@ from hamgr.nodes.node_set import WATCHED_ONLY
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import ClusterText, Leader
 from hamgr.resources.adoption.pair import Pair, find_pairing
+from hamgr.resources.adoption.pair_pod import describe_companions, find_pod_obstacles
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PLAIN, PROTECTED, Pairing
 from hamgr.resources.adoption.resources import choose_agent, find_resources
 from hamgr.resources.adoption.second_disk import choose_node
@@ -249,6 +250,15 @@ class Replication:
             f"the server was not checked, because {why}. The pair's settings come from its arguments alone: check "
             "the parameter `events`, which runs the event scheduler"
         ]
+
+    def check_pod(self) -> list[str]:
+        """Refuse a template that a pair could not run, once the server's container is known. Return the warnings."""
+        if self.is_written or self.is_return:
+            return []
+        spec, container = self._workload.template_with_claims["spec"], self.pairing.kept.get("container", "")
+        if obstacles := list(find_pod_obstacles(spec, container)):
+            raise self._refuse("; ".join(obstacles))
+        return describe_companions(spec, container)
 
     def _select(self, diagnosis: Diagnosis) -> list[Finding]:
         return [each for each in diagnosis.findings if not each.resource or self.pairing.has_part(each.resource)]

@@ -74,6 +74,16 @@ def test_printed_and_executed_steps_leave_equal_objects_after_an_interruption_at
     assert changes > 3
 
 
+def test_replicate_refuses_a_start_hook_before_it_changes_anything_and_names_the_other_containers():
+    world = make_world("")
+    assert "container exporter will also run beside the replica" in deepcopy(world).run("replicate").stderr
+    server = world.read(DEPLOYMENT, "db")["spec"]["template"]["spec"]["containers"][1]
+    server["lifecycle"] = {"postStart": {"exec": {"command": ["/create-account.sh"]}}}
+    before = world.read_state()
+    assert "container server has a postStart hook" in str(world.run("replicate").exception)
+    assert world.read_state() == before
+
+
 @pytest.mark.parametrize(("past", "verb"), [("", "adopt"), ("", "replicate"), ("adopt", "replicate")])
 def test_ctrl_c_at_each_step_restores_the_single_database(past, verb):
     start = make_world(past)
