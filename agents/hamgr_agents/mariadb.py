@@ -13,22 +13,23 @@ from __future__ import annotations
 import base64
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import ClassVar
 
+from hamgr.cib.ocf import Ocf
 from hamgr.clusterfile.agents import Capabilities
 from hamgr.kube.errors import KubeError, Unavailable
 from hamgr.kube.objects import SECRET, SERVICE, Obj, is_terminating, name_of, uid_of
-from hamgr.kube.pods import address_of, grace_of
-from hamgr.resources.executor.agent import ActionContext
+from hamgr.kube.pods import PodState, address_of, grace_of, judge_pod
+from hamgr.resources.executor.agent import RECHECK, ActionContext, ActionResult
 from hamgr.resources.executor.metadata import Metadata, Parameter
 from hamgr.resources.executor.sets import UNSAFE
 from hamgr_agents.audit import TableAudit
 from hamgr_agents.durability import SETTINGS, risks
-from hamgr_agents.monitoring import Answer, sick_disk
+from hamgr_agents.monitoring import Answer, ailing, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.passwords import PasswordSource, find_password
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
@@ -162,6 +163,22 @@ class MariaDbAgent(PodAgent):
     def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
         """Trouble is the server's silence; what a living server complains about is a remark."""
         return self._query(ctx, pod)
+
+    def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
+        return {**super().other_actions(), RECHECK: self.recheck}
+
+    def recheck(self, ctx: ActionContext) -> ActionResult:
+        """Judge the server by one query and one row, because any of a monitor's many steps may have been slow."""
+        late = f"its monitor did not end within {ctx.timeout_s:g} s"
+        judged = judge_pod(pod := self._our_pod(ctx))
+        if pod is None or judged.state in (PodState.TERMINATING, PodState.ENDED, PodState.PARKED):
+            return ActionResult(Ocf.ERR_GENERIC, f"{late}: {judged.why}")
+        answer = self.ask(replace(ctx, interval_ms=0), pod) if address_of(pod) else Answer()  # without the audits
+        if answer.heard and not answer.trouble:  # a readiness probe times out on a starved node, too
+            judged = replace(judged, state=PodState.READY)
+            answer = replace(answer, degraded=answer.degraded or f"the server answers, but {late}; check the load")
+        result = self._patience.judge(ctx, pod, judged, answer)
+        return replace(result, attributes={**ailing(ctx, None), **result.attributes})
 
     def _query(self, ctx: ActionContext, pod: Obj, *, is_repeat: bool = False) -> Answer:
         import pymysql  # 50 ms of import, and only here

@@ -12,7 +12,7 @@ from typing import ClassVar
 
 from hamgr.cib.ocf import Ocf
 from hamgr.clusterfile.agents import Capabilities
-from hamgr.resources.executor.agent import ActionContext, ActionResult, Agent
+from hamgr.resources.executor.agent import RECHECK, ActionContext, ActionResult, Agent
 from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.pod_template import TemplateError, essence
@@ -107,6 +107,7 @@ class PodAgent(PodRollout):
             "park": self.park,
             "unpark": self.unpark,
             "serves": self.serves,
+            RECHECK: self.monitor,
             "check-start": self.check_start,
             "check-stop": self.check_stop,
         }

@@ -60,6 +60,7 @@ from hamgr.resources.executor.agent import (
     CHECK_START,
     POD_RESOURCES,
     RAN_HERE,
+    RECHECK,
     ActionContext,
     ActionResult,
     Agent,
@@ -239,7 +240,7 @@ class ServiceAgent(Agent):
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """``check-start``, before a voluntary stop."""
-        return {CHECK_START: self.check_start}
+        return {CHECK_START: self.check_start, RECHECK: self.monitor}
 
     def check_start(self, ctx: ActionContext) -> ActionResult:
         """OK if the resource runs pods, and the Service selects them or could be created. Changes nothing."""

@@ -63,7 +63,7 @@ from hamgr.kube.volumes import (
     users_of_claim,
     volume_of,
 )
-from hamgr.resources.executor.agent import CHECK_START, STILL_CONFIGURED, ActionContext, ActionResult, Agent
+from hamgr.resources.executor.agent import CHECK_START, RECHECK, STILL_CONFIGURED, ActionContext, ActionResult, Agent
 from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr_agents.binding import Await, Refuse, towards_bound
 from hamgr_agents.observation import (
@@ -298,7 +298,7 @@ class VolumeAgent(Agent):
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """``protect`` and ``release`` keep a managed claim from being deleted; ``check-start`` precedes a stop."""
-        return {"protect": self.protect, "release": self.release, CHECK_START: self.check_start}
+        return {"protect": self.protect, "release": self.release, CHECK_START: self.check_start, RECHECK: self.monitor}
 
     def protect(self, ctx: ActionContext) -> ActionResult:
         """Put hamgr's finalizer on the claim; one that is being deleted takes none any more."""

@@ -105,6 +105,13 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
         return replace(tended, rc=rc, reason=result.reason)
 
+    def recheck(self, ctx: ActionContext) -> ActionResult:
+        """The role stays as it is on record."""
+        if role_of(ctx) != PROMOTED:
+            return self._report_copy(ctx) or super().recheck(ctx)
+        result = super().recheck(ctx)
+        return replace(result, rc=result.rc.promoted)
+
     def _monitor_without_api(self, ctx: ActionContext) -> ActionResult | None:
         """A recurring monitor's result by the pod as it was seen last, if its server runs; None: nothing can be said.
         A failure is not found so: what was done about it would stop halfway."""

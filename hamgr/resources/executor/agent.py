@@ -64,6 +64,7 @@ class ActionResult:
 
 CHECK_START = "check-start"  # the action that is asked before a voluntary stop
 CHECK_STOP = "check-stop"  # the action that is asked before a move or restart interrupts a start
+RECHECK = "recheck"  # the action whose result replaces that of a recurring monitor which has timed out
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false
 RAN_HERE = "ran_here"  # in the meta of a probe: it ran on this node until its history was dropped
 PLANNED_STOP = "planned_stop"  # in the meta of a stop that no failure or fence has caused

@@ -7,7 +7,8 @@ cleanup, after which nobody knows of them. A monitor also runs when `Executor.po
 something, and never holds up the action that follows it.
 
 A Python thread cannot be killed. An action that outlives its timeout is reported as timed out, told to stop through
-`ActionContext.cancelled`, and no longer counted; whatever it returns later is dropped.
+`ActionContext.cancelled`, and no longer counted; whatever it returns later is dropped. If a recurring monitor times out
+and its agent has the action ``recheck``, that action is reported instead, at once and for as long as the monitor hangs.
 
 A start, stop or probe that ran out of time because it was held up from outside (`ActionContext.held_up`) has not
 failed: no other node would fare better, and no fence would help. Its result is NOT_CONNECTED, which says nothing.
@@ -32,6 +33,7 @@ from hamgr.kube.gate import unless_called_off
 from hamgr.kube.objects import POD
 from hamgr.masking import READ
 from hamgr.resources.executor.agent import (
+    RECHECK,
     ActionContext,
     ActionResult,
     ActionTimeout,
@@ -126,6 +128,7 @@ class _Run:
     progress: str = ""  # what `ActionContext.in_progress` said last
     progress_until: float = 0.0  # the deadline that this has earned
     is_slow: bool = False  # its first deadline has passed while it made progress
+    is_recheck: bool = False  # it stands in for a monitor that has timed out
 
     @property
     def op(self) -> Op:
@@ -140,6 +143,7 @@ class _Recurring:
     next_at: float
     run: _Run | None = None
     stuck: _Run | None = None  # a timed out run whose thread has not come back
+    needs_recheck: bool = False  # its last run has timed out, and that was not reported
     again: bool = False  # poked while running
     reported: tuple[object, ...] | None = None
     reported_at: float = 0.0  # seconds since the epoch: when the last run began that said what was reported
@@ -379,10 +383,11 @@ class Executor:
         for recurring in self._recurring.values():
             if now < recurring.next_at or recurring.run is not None or self._lanes.get(recurring.op.lane):
                 continue
-            if recurring.stuck is not None:  # its thread has not come back: no second one beside it
+            if recurring.stuck is not None and not recurring.needs_recheck:  # no second thread beside that one
                 recurring.next_at = now + recurring.op.interval_ms / 1000
                 continue
-            recurring.run = _Run([recurring.op], now)
+            recurring.run = _Run([recurring.op], now, is_recheck=recurring.needs_recheck)
+            recurring.needs_recheck &= recurring.stuck is not None
             recurring.again = False
             self._ready.append(recurring.run)
 
@@ -502,7 +507,7 @@ class Executor:
         while True:
             ctx = self._context(run)
             try:
-                result = agent.perform(op.task, ctx)
+                result = agent.perform(RECHECK if run.is_recheck else op.task, ctx)
                 return ExecStatus.DONE, replace(result, rc=Ocf(result.rc))  # an agent may give a plain number
             except ActionTimeout as error:
                 if not (ctx.over() and self._has_time_again(run)):
@@ -642,7 +647,7 @@ class Executor:
         recurring = self._recurring.get(run.op.identity)
         if recurring is not None and recurring.run is run:
             recurring.run = None
-            recurring.stuck = run if run in self._running else None
+            recurring.stuck = recurring.stuck or (run if run in self._running else None)
             pause = _DEBOUNCE_S if recurring.again else recurring.op.interval_ms / 1000
             recurring.next_at = self._clock() + pause
 
@@ -673,6 +678,9 @@ class Executor:
 
     def _report(self, run: _Run, status: ExecStatus, result: ActionResult, began: float) -> None:
         now = self._clock()
+        if status is ExecStatus.TIMEOUT and self._order_recheck(run):
+            log.warning("monitor_timed_out", resource=run.op.name, node=run.op.node, reason=result.reason)
+            return
         if status is ExecStatus.NOT_CONNECTED and run.op.interval_ms:
             log.info("monitor_without_answer", resource=run.op.name, node=run.op.node, reason=result.reason)
             if not self._is_first_refused(run):
@@ -706,6 +714,19 @@ class Executor:
                 self._on_result(outcome)
             except Exception:
                 log.exception("result_not_taken", resource=op.name, task=op.task, node=op.node)
+
+    def _order_recheck(self, run: _Run) -> bool:
+        """Return whether a run that has timed out gets a recheck. A recheck that times out is a failure."""
+        if not run.op.interval_ms or RECHECK not in self._registry.get(run.op.agent).other_actions():
+            return False
+        with self._wakeup:
+            if (recurring := self._recurring.get(run.op.identity)) is None:
+                return False
+            recurring.needs_recheck = not run.is_recheck
+            if recurring.needs_recheck:
+                recurring.next_at = self._clock()
+                self._wakeup.notify_all()
+            return recurring.needs_recheck
 
     def _is_first_refused(self, run: _Run) -> bool:
         """Whether a monitor was refused whose first word somebody may wait for: that may last for days."""

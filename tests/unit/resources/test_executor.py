@@ -173,6 +173,22 @@ def test_hung_actions_do_not_use_up_the_workers() -> None:
 
 
 @pytest.mark.realtime
+@pytest.mark.parametrize("recheck_hangs", [False, True])
+def test_a_recheck_stands_in_for_a_monitor_while_that_hangs(bench: Bench, recheck_hangs: bool) -> None:
+    gate, answers = bench.gate(), iter([Ocf.DEGRADED, Ocf.ERR_GENERIC])
+    bench.agent.behaviors["monitor"] = stuck(gate)
+    recheck = stuck(gate) if recheck_hangs else lambda _: ActionResult(next(answers, Ocf.ERR_GENERIC))
+    bench.agent.other_actions = lambda: {"recheck": recheck}
+    bench.executor.schedule_recurring(op("monitor", interval_ms=20, timeout_ms=500))
+    if recheck_hangs:
+        assert bench.result().exec_status is ExecStatus.TIMEOUT
+    else:
+        assert [bench.result().rc for _ in range(2)] == [Ocf.DEGRADED, Ocf.ERR_GENERIC]
+    assert len(bench.agent.calls) == 1
+    gate.set()
+    assert bench.result().rc is Ocf.OK
+
+
 def test_an_agent_that_gives_up_in_time_explains_itself(bench: Bench) -> None:
     def start(ctx: ActionContext) -> ActionResult:
         wait_until(ctx.over)
