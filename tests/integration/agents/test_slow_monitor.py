@@ -23,7 +23,7 @@ def test_the_server_is_asked_again_while_a_step_of_its_monitor_hangs(context, ku
     ctx = context("db", "n1", **params | {"restart_grace": "1s", "template": json.dumps(params["template"])})
     assert agent.perform("start", ctx).rc is Ocf.OK
     agent.attributes = lambda *_: released.wait(60) and {}
-    executor = Executor(Registry({"mariadb": agent}), results.put, ExecutorDeps(kube, cache, "test"))
+    executor = Executor(Registry({"mariadb": agent}), results.put, ExecutorDeps(kube, cache, "test"), workers=2)
     op = Op(
         resource="db", agent="mariadb", task="monitor", node="n1", params=ctx.params, interval_ms=100, timeout_ms=4000
     )
