@@ -68,7 +68,7 @@ def _find_other_mounts(spec: Obj, server: Obj) -> Iterator[str]:
             remedy = "Make that mount readOnly" if has_data else "Move those files off the claim"
             yield (
                 f"container {each['name']} also mounts claim {claim}, at {mount['mountPath']}. A pair copies only the "
-                f"database, so other files would be missing after a failover. {remedy}, or use `hamgr protect`, "
+                f"database, so other files would be missing after a failover. {remedy}, or use hamgr's `protect`, "
                 "which moves the whole disk"
             )
 

@@ -31,7 +31,7 @@ def make_container(**mount):
 def test_a_claim_that_is_also_mounted_for_something_else_is_refused(spec):
     (obstacle,) = find_pod_obstacles(spec, "db")
     assert "also mounts claim disk, at /srv" in obstacle
-    assert "`hamgr protect`" in obstacle
+    assert "`protect`" in obstacle
 
 
 @pytest.mark.parametrize(

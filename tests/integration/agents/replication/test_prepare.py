@@ -277,7 +277,7 @@ def test_data_from_a_snapshot_stay_unless_a_copy_is_still_ordered(databases: Dat
     master.signal(signal.SIGSTOP)
     shutil.copytree(master.data, replica.data)
     master.signal(signal.SIGCONT)
-    mark = replica.data / "of-the-snapshot"
+    mark = replica.data / "app/of_the_snapshot.frm"
     mark.touch()
     with donor(master) as address:
         assert (prepare(replica, donors=address), mark.exists()) == ("", True)
