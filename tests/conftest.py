@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from hamgr.masking import READ
+
 # Whoever runs tests may have a shell that is set up for a cluster, the sandbox's or a real one: no test is to reach it.
 _OF_A_CLUSTER = ("HAMGR_CONFIG", "HAMGR_CLUSTER", "HAMGR_ETCD_ENDPOINTS", "HAMGR_SANDBOX_DIR", "KUBECONFIG", "ETCDCTL_")
 for _name in [name for name in os.environ if name.startswith(_OF_A_CLUSTER)]:
@@ -47,3 +49,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_collection_finish() -> None:
     """Thousands of tests and all that they import stay until the end: no garbage collection need look at them again."""
     gc.freeze()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _forget_secrets():
+    """A password such as "secret" that one file's tests have read would be masked in the next file's messages."""
+    READ.__init__()

@@ -73,6 +73,7 @@ def test_a_fence_and_a_crash_appear_in_every_report(live, shop):
     alerts = [message.facts for event in live.events() if event.resource == ID and (message := message_of(event))]
     assert [(each["task"], each["rc"]) for each in alerts[-2:]] == [("monitor", "7"), ("start", "0")]
     assert json.loads(shop.run("unprotect", shop.name, "-o", "json")) == {"workload": ID, "protected": False}
+    before[0][0]["strategy"] = {"type": "Recreate"}  # which `protect --yes` has set, and which stays
     assert (shop.read_state(), live.status().protected) == (before, ())
 
 

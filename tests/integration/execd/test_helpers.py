@@ -59,7 +59,7 @@ class Cluster(ClusterAccess):
     def write(self, update):
         executors = SimpleNamespace(get_boot_id=lambda _: "boot")
         parts = SimpleNamespace(cluster_state=self, executors=executors, transitions=self.transitions, now=float)
-        supply(record_update, parts, replace(update, sender="n1", boot_id="boot"))
+        supply(record_update, parts, cluster=None, agents=None, update=replace(update, sender="n1", boot_id="boot"))
 
     def membership(self, node):
         return MembershipState.MEMBER if node in self.states else None

@@ -105,7 +105,7 @@ def test_a_node_that_registers_again_stays_tainted_until_it_reports_the_unmount(
 
     def sweep(kube):
         leader.kube.put_unchanged(NODE, world.get_node("n3"))
-        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, kube, at_once).advance(leader.leader.fences.records)
         return has_taint(world.get_node("n3"), FENCED)
 
     for mortal in list_mortal_gateways(world):
@@ -134,7 +134,7 @@ def test_a_sick_nodes_fence_taint_becomes_a_preference_once_it_keeps_another_pod
     )
 
     def sweep():
-        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, kube, at_once).advance(leader.leader.fences.records)
         return [each["effect"] for each in leader.kube.find(NODE, "n3")["spec"]["taints"]]
 
     assert sweep() == ["NoSchedule"]
@@ -160,7 +160,7 @@ def test_a_sick_node_stays_closed_until_the_disk_has_left_unless_no_other_node_t
     def stays_closed():
         leader.time += 1
         leader.kube.change(NODE, "n3", spec={"taints": [FENCE_TAINT]})
-        supply(TaintSweeper, leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        supply(TaintSweeper, leader.parts, kube, at_once).advance(leader.leader.fences.records)
         return has_taint(leader.kube.find(NODE, "n3"), FENCED)
 
     refusal = {"type": "PodScheduled", "reason": "Unschedulable", "message": "1 node(s) had untolerated taint"}
