@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import errno
 import socket
-from contextlib import suppress
+import threading
+from collections import Counter
+from contextlib import ExitStack, suppress
 from typing import Any
 
 from hamgr.kube.kubelets import Heard
@@ -12,9 +14,12 @@ from hamgr.kube.kubelets import Heard
 CLOSED_PORT = 9
 """For a pod that declares no port. No server listens on it, so the pod's kernel refuses the connection."""
 USER = "hamgr_reachability"
+MOST_UNGREETED = 2
+"""The connections that one hamgrd keeps open to a server that does not answer."""
 
 _DIAL_S = 1.5  # long enough for the kernel to repeat a lost SYN
 _GREETING_S, _ANSWER_S = 0.5, 3.0
+_KEEPALIVE_S, _LONGEST_FREEZE_S = 1, 3600.0
 _MYSQL_PORT, _POSTGRES_PORT, _REDIS_PORT = 3306, 5432, 6379
 _MYSQL_GREETING = b"\x00\x00\x0a"  # after two bytes of the length: its third, packet 0, protocol 10
 _POSTGRES_LOGIN = b"\x00\x03\x00\x00user\x00" + USER.encode() + b"\x00\x00"  # protocol 3.0
@@ -25,29 +30,74 @@ _IP_RECVERR, _IPV6_RECVERR = 11, 25  # of Linux; Python names them only from 3.1
 _NO_ROUTE = (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN, errno.ETIMEDOUT)
 
 
+class _Ungreeted:
+    """The connections that a server's kernel has accepted, and that the server has not answered yet.
+
+    MariaDB counts each one that is closed before its handshake toward max_connect_errors, and then blocks the client's
+    address. So they stay open until a frozen server wakes up, and while it has a few, it gets no further one.
+    """
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._counts: Counter[tuple[str, int]] = Counter()
+
+    def take_place(self, server: tuple[str, int]) -> bool:
+        """Wait a moment for the right to connect. Whoever gets it must call `free_place`."""
+        with self._changed:
+            is_free = self._changed.wait_for(lambda: self._counts[server] < MOST_UNGREETED, _ANSWER_S)
+            self._counts[server] += is_free
+            return is_free
+
+    def free_place(self, server: tuple[str, int]) -> None:
+        with self._changed:
+            self._counts -= Counter([server])
+            self._changed.notify_all()
+
+    def keep(self, server: tuple[str, int], connection: socket.socket) -> None:
+        """Take over a connection and a place."""
+        threading.Thread(target=self._await_greeting, args=(server, connection), name="ungreeted", daemon=True).start()
+
+    def _await_greeting(self, server: tuple[str, int], connection: socket.socket) -> None:
+        with connection, suppress(OSError):
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)  # ends the wait if the pod is gone
+            for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
+                connection.setsockopt(socket.IPPROTO_TCP, option, _KEEPALIVE_S)
+            connection.settimeout(_LONGEST_FREEZE_S)
+            _finish_handshake(connection, connection.recv(_MOST_BYTES, socket.MSG_PEEK))
+        self.free_place(server)
+
+
+_UNGREETED = _Ungreeted()
+
+
 def dial_pod(address: str, port: int) -> Heard | None:
     """Return ANSWER only if the server reacts. The kernel also accepts connections for a server that hangs.
 
     Return REFUSAL only if the pod's own kernel seems to refuse. What a firewall or a proxy sends instead is SILENCE.
     Return None if the failure was this machine's own, such as a lack of file descriptors.
     """
-    try:
-        connection = _open_socket(address)
-    except OSError:
-        return None
-    with connection:
+    server = address, port
+    if not _UNGREETED.take_place(server):
+        return Heard.SILENCE
+    with ExitStack() as cleanup:
+        cleanup.callback(_UNGREETED.free_place, server)
         try:
-            connection.connect((address, port))
+            connection = cleanup.enter_context(_open_socket(address))
+        except OSError:
+            return None
+        try:
+            connection.connect(server)
         except OSError as error:
             return Heard.SILENCE if _has_icmp_error(connection) else _read_failure(error)
         try:
             said = _listen(connection, port)
         except TimeoutError:
+            _UNGREETED.keep(server, connection)
+            cleanup.pop_all()
             return Heard.SILENCE
         except OSError:
             said = b""
-        if said[2:5] == _MYSQL_GREETING:
-            _finish_handshake(connection)
+        _finish_handshake(connection, said)
     if _POSTGRES_STARTING in said or said.startswith(_REDIS_STARTING):
         return Heard.STARTING
     # A mesh's proxy closes the connection if its database is down. Of any other server, a close is all we can expect.
@@ -110,8 +160,10 @@ def _read_failure(error: OSError) -> Heard | None:
     return Heard.SILENCE if isinstance(error, TimeoutError) or error.errno in _NO_ROUTE else None
 
 
-def _finish_handshake(connection: socket.socket) -> None:
+def _finish_handshake(connection: socket.socket, said: bytes) -> None:
     """MariaDB blocks an address after max_connect_errors aborted handshakes. A denied login does not count."""
+    if said[2:5] != _MYSQL_GREETING:
+        return
     import pymysql
 
     timeouts: dict[str, Any] = dict.fromkeys(("read_timeout", "write_timeout"), _DIAL_S)

@@ -1,0 +1,50 @@
+"""hamgr's dials must not make a MariaDB with name resolution block the address that they come from."""
+
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pymysql
+import pytest
+from fixtures.own_network import replace_file, rerun_in_namespaces
+from fixtures.waiting import wait_until
+
+from hamgr.kube import pod_ports
+from hamgr.kube.kubelets import Heard
+
+ADDRESS = "192.0.2.1"  # MariaDB counts no errors for a loopback address
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("port", [3306, 3307])
+def test_a_server_that_was_frozen_still_lets_its_clients_in(request, tmp_path, monkeypatch, port):
+    if rerun_in_namespaces(request):
+        return
+    subprocess.run(["ip", "address", "add", f"{ADDRESS}/32", "dev", "lo"], check=True)
+    replace_file("/etc/hosts", f"127.0.0.1 localhost\n{ADDRESS} client.test\n", tmp_path)
+    options = ["--no-defaults", f"--datadir={tmp_path}/data", f"--tmpdir={tmp_path}", "--user=root"]
+    subprocess.run(["mariadb-install-db", *options, "--skip-test-db"], check=True, capture_output=True)
+    (tmp_path / "init.sql").write_text("CREATE USER app@'%';\n")
+    options += [f"--socket={tmp_path}/s", f"--port={port}", f"--init-file={tmp_path}/init.sql"]
+    server = subprocess.Popen(["mariadbd", *options, "--max-connect-errors=10"], stderr=sys.stdout)
+
+    def count_aborted():
+        with pymysql.connect(host=ADDRESS, port=port, user="app") as client, client.cursor() as cursor:
+            cursor.execute("SHOW GLOBAL STATUS LIKE 'Aborted_connects_preauth'")
+            return int(cursor.fetchone()[1])
+
+    try:
+        wait_until(lambda: pod_ports.dial_pod(ADDRESS, port) is Heard.ANSWER, 60)
+        before = count_aborted()
+        server.send_signal(signal.SIGSTOP)
+        with monkeypatch.context() as patch, ThreadPoolExecutor(5) as pool:
+            patch.setattr(pod_ports, "_ANSWER_S", 0.1)
+            assert set(pool.map(lambda _: pod_ports.dial_pod(ADDRESS, port), range(40))) == {Heard.SILENCE}
+        server.send_signal(signal.SIGCONT)
+        wait_until(lambda: pod_ports.dial_pod(ADDRESS, port) is Heard.ANSWER and not pod_ports._UNGREETED._counts)
+        # On another port than its usual one, hamgr half closes the connection in case the server waits for a request.
+        assert count_aborted() - before <= (0 if port == 3306 else pod_ports.MOST_UNGREETED)
+    finally:
+        server.kill()
+        server.wait()
