@@ -20,6 +20,7 @@ from hamgr.fencing.fencer.level_table import spec_of
 from hamgr.fencing.fencer.node_ids import compare_node_ids
 from hamgr.fencing.fencer.reasons import Reason, reason
 from hamgr.fencing.fencer.records import STEPPED_OVER, FenceRecord, Outcome, Phase, PodRef, Proof, Tried, VolumeRef
+from hamgr.fencing.fencer.reopening import REOPENED, hide_newcomers, may_reopen
 from hamgr.fencing.fencer.seen import AttachmentSeen, PodSeen, Seen
 from hamgr.kube.parked import PATIENCE_S
 
@@ -84,6 +85,13 @@ class Prove:
 
 
 @dataclass(frozen=True, slots=True)
+class Note:
+    """Write down something that later steps depend on."""
+
+    what: Reason
+
+
+@dataclass(frozen=True, slots=True)
 class Advance:
     """The phase is over."""
 
@@ -106,7 +114,7 @@ class Fail:
     why: Reason
 
 
-Step: TypeAlias = Act | Adopt | Skip | Prove | Advance | Wait | Fail
+Step: TypeAlias = Act | Adopt | Skip | Prove | Note | Advance | Wait | Fail
 Rule: TypeAlias = Callable[[FenceRecord, Seen], Step]
 
 
@@ -114,7 +122,7 @@ def next_step(record: FenceRecord, seen: Seen) -> Step:
     """The next step of a pending fence. What is not over at the level's time-out is a failure, or after the proof a
     note: a wait, and an effect that somebody undoes each time.
     """
-    step = _RULES[record.phase](record, seen)
+    step = _RULES[record.phase](record, hide_newcomers(record, seen))
     waiting = None if _has_time(record, seen) else _not_over(record, step)
     if waiting is None:
         return step
@@ -358,6 +366,8 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
         return _advance(record, () if record.proofs else _detach_proofs(record))
     if held := tuple(each for each in free_of(record, gone, there) if each.volume.unique_name in seen.node.in_use):
         return Act(Effect.MARK_IN_USE, volumes=held)
+    if may_reopen(record, seen):
+        return Note(reason(REOPENED, node=record.target.node))
     refused = tuple(volume for volume in there if attached[volume.pv].to_retry)
     if refused and _has_time(record, seen):
         return Act(Effect.RETRY_DETACH, volumes=refused)

@@ -33,6 +33,7 @@ _TEXTS = {
     ),
     "loss-not-accepted": "{why}",
     "disk-contested": "hamgr frees the disk as soon as only one pod is left: {why}",
+    "node-reopened": "{node} is back and has unmounted the disks, so it may get pods while the detach is awaited",
     "node-returned": "the kubelet of {node} works, so the pod can stay",
     "pod-finalizer": "pod {pod} has the finalizer {finalizer}, which would keep its disk on the dead node",
     "shared-claim": (

@@ -20,7 +20,7 @@ from hamgr.fencing.fencer.devices.device import DeviceError
 from hamgr.fencing.fencer.handover import check_handover
 from hamgr.fencing.fencer.level import PlannedFence
 from hamgr.fencing.fencer.level_table import spec_of
-from hamgr.fencing.fencer.machine import Act, Adopt, Advance, Effect, Fail, Prove, Skip, Step, Wait
+from hamgr.fencing.fencer.machine import Act, Adopt, Advance, Effect, Fail, Note, Prove, Skip, Step, Wait
 from hamgr.fencing.fencer.machine_stop import MachineStop, explain_unstoppable, note_once
 from hamgr.fencing.fencer.node_ids import read_node_ids
 from hamgr.fencing.fencer.outdated import explain_outdated
@@ -280,6 +280,9 @@ class Run:
                 proofs = tuple(self._signed(proof) for proof in step.proofs)
                 self.record = replace(self.record, released=(*self.record.released, *proofs))
                 self._pause_s = FIRST_PAUSE_S
+                self._save()
+            case Note():
+                self._note(step.what.code, **step.what.data)
                 self._save()
             case Advance():
                 self._advance(step)

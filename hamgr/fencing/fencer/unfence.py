@@ -13,6 +13,7 @@ from hamgr.fencing.fencer import effects, observe
 from hamgr.fencing.fencer.level_table import spec_of
 from hamgr.fencing.fencer.reasons import Reason, reason
 from hamgr.fencing.fencer.records import FenceRecord
+from hamgr.fencing.fencer.reopening import find_reopening
 from hamgr.fencing.fencer.seen import NodeSeen
 from hamgr.kube.errors import Conflict, Invalid, NotFound
 from hamgr.kube.fence_taint import replace_taint, set_fence_taint
@@ -35,7 +36,8 @@ def not_back(record: FenceRecord, node: NodeSeen, pod_uids: Collection[str]) -> 
         if pod.uid in pod_uids:
             return reason("pod-still-there", pod=str(pod), node=name)
     if not record.boot_id or record.covers_boot(node.boot_id):
-        for volume in record.volumes:
+        was_reopened = find_reopening(record) is not None  # then a new pod may use a protected workload's disk
+        for volume in (each for each in record.volumes if not (was_reopened and record.find_workload(each))):
             if volume.volume.unique_name in node.in_use:
                 return reason("volume-still-used", pv=volume.pv, node=name)
             if volume.volume.released_mark in node.in_use:

@@ -17,6 +17,7 @@ from hamgr.cluster.memo import Memo
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.reasons import SICK_NODE
 from hamgr.fencing.fencer.records import FenceRecord, Outcome, Protected
+from hamgr.fencing.fencer.reopening import find_reopening
 from hamgr.fencing.fencer.unfence import isolate_new_node
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import KubeError
@@ -105,9 +106,12 @@ class TaintSweeper:
         """Return the tainted nodes that are up, and that no fence needs to keep closed any more."""
         if not self.list_tainted():
             return []
-        busy = {each.target.node for each in records if each.outcome is Outcome.PENDING}
+        pending = [each for each in records if each.outcome is Outcome.PENDING]
+        busy = {each.target.node for each in pending if find_reopening(each) is None}
+        reopened = {each.target.node for each in pending} - busy
         busy.update(new, self._list_avoided(records))
-        return [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
+        free = (node for node in self.list_tainted() if name_of(node) not in busy)
+        return [node for node in free if name_of(node) in reopened or self._is_up(node)]
 
     def _list_avoided(self, records: Sequence[FenceRecord]) -> Iterator[str]:
         """Yield the sick nodes that must stay closed, because kube-scheduler has yet to see a replacement."""

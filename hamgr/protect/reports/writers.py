@@ -12,6 +12,7 @@ from math import inf
 
 from hamgr.api.data_verdict import DataVerdict
 from hamgr.fencing.fencer.records import FenceRecord
+from hamgr.fencing.fencer.reopening import find_reopening
 from hamgr.kube.objects import Obj, name_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of, has_ended, node_of
@@ -102,7 +103,8 @@ def measure_shared_s(writer: Writer, writers: Sequence[Writer], staying: Collect
 
 def is_ended_by(writer: Writer, fence: FenceRecord) -> bool:
     """Return whether a fence that has its proof has ended the pod's access to the disk."""
-    came_later = bool(fence.ended_at) and writer.created_at > (fence.ended_at or 0.0)
+    closed_until = find_reopening(fence) or fence.ended_at
+    came_later = bool(closed_until) and writer.created_at > closed_until
     return fence.target.node == writer.node and not came_later
 
 
