@@ -81,8 +81,8 @@ test-zones: setup-real ## on a real Kubernetes: replicate a database under 16 wr
 	tools/test-real -s tests/e2e/test_replicate.py -k each_zone $(PYTEST_ARGS)
 
 .PHONY: test-sick-nodes test-everyday-events
-test-sick-nodes: setup-real ## on a real Kubernetes: databases on nodes that are sick but not dead; prints their outages (about 11 minutes)
-	tools/test-real -s tests/real/test_sick_nodes.py $(PYTEST_ARGS)
+test-sick-nodes: setup-real ## on a real Kubernetes: databases on nodes that are sick but not dead; prints their outages (about 18 minutes)
+	tools/test-real -s tests/real/test_sick_nodes.py tests/real/test_stalled_agents.py $(PYTEST_ARGS)
 
 test-everyday-events: setup-real ## on a real Kubernetes: backups, restores, restarts and other events that must move no database (about 25 minutes)
 	tools/test-real -s tests/real/test_everyday_events.py tests/real/test_patched_twins.py $(PYTEST_ARGS)

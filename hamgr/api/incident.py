@@ -117,6 +117,7 @@ class Incident:
     resets: Resets | None = None  # None: no reset is on record
     lost_nodes: tuple[str, ...] = ()  # those of `nodes` that fell silent
     sessions: EndedSessions | None = None  # None: no order to end sessions is on record
+    signs: tuple[str, ...] = ()  # the samples on which each node was found lost
 
     @property
     def took_s(self) -> float:

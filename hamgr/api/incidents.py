@@ -12,6 +12,7 @@ from hamgr.api.incident import Incident, Outage, Step, seconds, text_of
 from hamgr.api.incident_data import describe_data, doubt_overlapped_data
 from hamgr.api.incident_outages import list_outages
 from hamgr.api.incident_resets import add_resets, add_sessions
+from hamgr.api.incident_signs import describe_samples
 from hamgr.api.incident_steps import Happened, list_steps
 from hamgr.api.promotion_verdict import Numbered
 from hamgr.api.resets import CONNECTIONS_RESET, SESSIONS_ENDED
@@ -199,6 +200,7 @@ def _told(story: Story, first: Noted, readings: Sequence[Numbered]) -> Incident:
         over=not pending and all(outage.until or outage.meant for outage in outages),
         unwatched=story.is_unwatched,
         unmeasured=story.lacks_details,
+        signs=tuple(line for noted in story.lost.values() for line in describe_samples(noted.event)),
     )
 
 

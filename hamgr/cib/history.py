@@ -185,7 +185,7 @@ def awaits_stop(state: NodeState, resource: str) -> bool:
     """Whether an instance has failed, or the last that was done to it is a demotion which a stop was to follow: its
     agent may have left the rest to that."""
     entry = next((each for each in state.resources if each.id == resource), ResourceHistory(resource, Agent("", "")))
-    return _has_failed(entry) or any(op.id == _renewal(resource) and op.operation == "demote" for op in entry.ops)
+    return has_open_failure(entry) or any(op.id == _renewal(resource) and op.operation == "demote" for op in entry.ops)
 
 
 def with_entry(state: NodeState, result: Result) -> NodeState:
@@ -299,7 +299,7 @@ def forget_pending(
     """
     pending = [h for h in state.resources if _is_under_way(h) and h.id not in under_way]
     stopping = [h.id for h in pending if is_being_stopped(h)]
-    recovering = [h.id for h in pending if _has_failed(h) and _is_under_way(h, ("demote",))]
+    recovering = [h.id for h in pending if has_open_failure(h) and _is_under_way(h, ("demote",))]
     probed = tuple(h.id for h in pending if h.id not in (*stopping, *recovering) and findable(h))
     unprobed = (h for h in state.resources if is_unprobed(h))
     assumed = (*(h.id for h in pending if h.id not in probed), *(h.id for h in unprobed if not findable(h)))
@@ -350,7 +350,7 @@ def _assumed_running(entry: ResourceHistory) -> ResourceHistory:
     that one has to be demoted before another one is promoted, and a failure of it stays."""
     changes_role = _is_under_way(entry, ("promote", "demote"))
     task, rc = ("monitor", _RUNS_PROMOTED) if changes_role or was_promoted(entry) else ("start", 0)
-    failures = [op for op in entry.ops if rc and _has_failed(entry) and op.is_last_failure]
+    failures = [op for op in entry.ops if rc and has_open_failure(entry) and op.is_last_failure]
     last = max(entry.ops, key=lambda op: op.call_id, default=OpRecord("start"))
     key = last.transition_key or "-1:-1:0:hamgr"
     action, transition, _, controller = [*key.split(":", 3), "", "", "", ""][:4]
@@ -400,7 +400,8 @@ def note_role(state: NodeState, result: Result) -> NodeState:
     return note_started(state, result.resource, replace(started, may_be_promoted=not has_ended))
 
 
-def _has_failed(entry: ResourceHistory) -> bool:
+def has_open_failure(entry: ResourceHistory) -> bool:
+    """Whether an operation has failed since the last start, and nothing has repaired that."""
     return entry.started is not None and entry.started.has_failed
 
 
@@ -411,8 +412,8 @@ def note_outcome(state: NodeState, result: Result) -> NodeState:
     def noted(entry: ResourceHistory) -> ResourceHistory:
         failure = _last_failure(entry)
         repairs = failure is None or result.brought_by == "start" or _is_taken_back(entry, failure)
-        has_failed = (result.failed and not result.is_probe) or (_has_failed(entry) and not repairs)
-        if entry.started is None or result.operation == "notify" or has_failed == _has_failed(entry):
+        has_failed = (result.failed and not result.is_probe) or (has_open_failure(entry) and not repairs)
+        if entry.started is None or result.operation == "notify" or has_failed == has_open_failure(entry):
             return entry
         return replace(entry, started=replace(entry.started, has_failed=has_failed))
 

@@ -15,6 +15,7 @@ class ControllerSettings:
 
     node: the name of the node that this daemon runs on; also who it is as a leader.
     lease_age_s: a node without hamgrd counts as lost when its Kubernetes Lease has not moved for so long.
+    unheard_s: a node can be lost once a majority has had no heartbeat from it for so long.
     settle_s: after an interruption of our own view of etcd, a missing member means nothing for so long (its hamgrd
         needs one renewal to be back).
     join_wait_s: a new cluster's first leader waits so long for configured nodes that were never seen.
@@ -27,6 +28,7 @@ class ControllerSettings:
 
     node: str
     lease_age_s: float = 25.0
+    unheard_s: float = 1.5
     settle_s: float = 4.0
     join_wait_s: float = 15.0
     api_stale_s: float = 10.0

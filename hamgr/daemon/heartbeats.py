@@ -19,8 +19,9 @@ from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE
 from hamgr.nodes.executor_protocol import PRESENT
 from hamgr.nodes.heartbeat.exchange import Exchange, Sockets, ask, endpoint
-from hamgr.nodes.heartbeat.hearing import SUSPECT_S, Hearing
-from hamgr.nodes.heartbeat.notice import ASK_FOR_S, Notice
+from hamgr.nodes.heartbeat.hearing import Hearing
+from hamgr.nodes.probes import Peers, Probes
+from hamgr.nodes.times import DIAL_S, SUSPECT_S
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import LEADER, name_holder
 from hamgr.store.membership import MEMBERS, MemberInfo, members_of, renews
@@ -88,30 +89,21 @@ def _address_towards(server: str) -> str:
 class Heartbeats:
     """Runs the exchange, and keeps it in the know."""
 
-    def __init__(
-        self,
-        store: Store,
-        info: MemberInfo,
-        sockets: Sockets,
-        silence_s: float,
-        on_suspect: Callable[[str], None],
-        on_evidence: Callable[[], None] = lambda: None,
-    ) -> None:
-        """To be made when the node has joined. on_suspect, on_evidence: as in `Notice`. Raises StoreError."""
+    def __init__(self, store: Store, info: MemberInfo, sockets: Sockets, probes: Probes) -> None:
+        """To be made when the node has joined. Raises StoreError."""
         self._store = store
+        self._probes = probes
         self._key = _shared_key(store)
         members = store.read(MEMBERS)
         # Each process has written its member key before it reads this: its predecessor has seen a lower revision.
-        self.hearing = Hearing(info.node, info.id, info.boot_id, members.revision, sockets.address)
+        self.hearing = Hearing(
+            info.node, info.id, info.boot_id, members.revision, sockets.address, store.config.in_kubernetes
+        )
         self.hearing.introduce((node, member.heartbeats) for node, member in members_of(members).items())
-        self.notice = Notice(
+        probes.peers = Peers(
             self.hearing,
-            lambda address: ask(address, self._key, self.hearing, ASK_FOR_S),
+            lambda address: ask(address, self._key, self.hearing, DIAL_S),
             lambda node: renews(store, node) or is_executor_renewing(store, node),
-            on_suspect=on_suspect,
-            on_evidence=on_evidence,
-            silence_s=silence_s,
-            only_members_vote=store.config.in_kubernetes,
         )
         self._leader = ""
         self._exchange = Exchange(sockets, self.hearing, lambda: self._key, self._look, leader=lambda: self._leader)
@@ -126,7 +118,6 @@ class Heartbeats:
         """End all of it."""
         self._stop.set()
         self._exchange.stop()
-        self.notice.close()
         self._thread.join(timeout=5)
 
     def refused(self) -> int:
@@ -136,7 +127,7 @@ class Heartbeats:
     def _look(self) -> None:
         if any(SUSPECT_S <= silent_s < _PROBE_ETCD_UNTIL_S for silent_s in self.hearing.silences().values()):
             self._store.probe_members()  # one of them may have run on the silent node
-        self.notice.look()
+        self._probes.listen()
 
     def _keep_up(self) -> None:
         """Members tell each other their addresses. This is for those whose words were lost, and for a changed key.

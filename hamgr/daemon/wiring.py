@@ -35,6 +35,7 @@ from hamgr.daemon.selffence.bound import Bound, bound_of, guard_options, may_liv
 from hamgr.daemon.selffence.client import SelfFence, Sights, stand_down
 from hamgr.daemon.selffence.instances import Instances
 from hamgr.daemon.selffence.killer import GuardOptions
+from hamgr.daemon.servers import list_database_servers
 from hamgr.daemon.settings import (
     Settings,
     SettingsError,
@@ -53,11 +54,8 @@ from hamgr.fencing.fencer.records import FenceRecord, Target
 from hamgr.fencing.fencer.topology import FencingConfig
 from hamgr.kube.absent import no_kube
 from hamgr.kube.cache import Cache
-from hamgr.kube.deleted_nodes import dial_node
 from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
-from hamgr.kube.kubelets import Kubelets
-from hamgr.kube.nodes import LeaseAges
 from hamgr.kube.nodes import boot_id as reported_boot_id
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LEASE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
 from hamgr.kube.pods import node_of
@@ -65,6 +63,10 @@ from hamgr.kube.volumes import volume_of
 from hamgr.leader.deps import ControllerDeps
 from hamgr.leader.loop import Controller
 from hamgr.nodes.lookout import Lookout
+from hamgr.nodes.probes import LeaseSamples, Probes
+from hamgr.nodes.samples import SampleLog
+from hamgr.nodes.times import SILENT_LEASE_S
+from hamgr.nodes.verdict import Limits
 from hamgr.protect.workloads.catalog import Catalog, make_label_cache
 from hamgr.resources.executor.executor import ExecutorDeps
 from hamgr.resources.executor.registry import Registry
@@ -83,7 +85,6 @@ if TYPE_CHECKING:
 SYNC_TIMEOUT_S = 10.0
 ALERTS_PATIENCE_S = 3.0  # for what is still to be told when hamgrd ends
 _LOOK_UP_S = 300.0  # between lookups of the webhooks' names, whose addresses are kept for a loss of DNS
-_UNRENEWED_S = 12.0  # kubelets renew their Lease each 10 s
 _SPARING_FROM_S = 10.0  # of `times.api-stale`: with less, a member that probes seldom would soon count as blind
 
 log = structlog.get_logger(__name__)
@@ -148,6 +149,8 @@ def _build(
     undo.append(store.close)
     prepare_store(store, settings, base)
     sight = _open_kubernetes(settings, base, measures, undo) if settings.kubernetes.enabled else None
+    probes = sight.probes if sight else Probes(settings.node, SampleLog(), None)
+    undo.append(probes.close)
 
     if sight is not None:
         check_kubernetes(store, sight.kube, settings.node)
@@ -178,17 +181,9 @@ def _build(
         _fence_ourselves(bound, settings, guard_options(settings, base, boot_id), member, store, sight, undo)
     _report_on_node(settings, base, store, member, sight, boot_id, undo)
 
-    def wake() -> None:
-        controller.wake()
-
-    def on_suspect(node: str) -> None:
-        if sight is not None:
-            sight.ask_kubelet(node)
-        wake()
-
     heartbeats = None
     if sockets is not None:
-        heartbeats = Heartbeats(store, info, sockets, seconds(settings.heartbeats.silence), on_suspect, wake)
+        heartbeats = Heartbeats(store, info, sockets, probes)
         undo.append(heartbeats.stop)
         member.on_rejoin = heartbeats.hearing.listen_anew
 
@@ -204,11 +199,11 @@ def _build(
     alerts = make_sender(settings) if report is None else report.sender
     if report is None:
         undo.append(lambda: alerts.close(ALERTS_PATIENCE_S))
-    controller = _controller(settings, base, store, registry, sight, heartbeats, alerts, measures, notifier, alive)
+    controller = _controller(settings, base, store, registry, sight, probes, alerts, measures, notifier, alive)
+    probes.on_news = controller.wake
     if heartbeats is not None:
         heartbeats.start()
     if sight is not None:
-        sight.kubelets.on_silence = wake
         undo.append(sight.cache.subscribe(controller.kube_changed))
     signs = Signs(rounds.age_s, member.left_s, store.staleness_s)
     if measures is not None:
@@ -291,26 +286,20 @@ class _Sight:
 
     kube: Kube
     cache: Cache
-    leases: LeaseAges
-    kubelets: Kubelets
+    probes: Probes
     catalog: Catalog
 
     def read_boot_id(self, name: str) -> str:
         node = self.cache.get(NODE, name)
         return "" if node is None else reported_boot_id(node)
 
-    def ask_kubelet(self, name: str) -> None:
-        """Have a node's kubelet asked whether it lives."""
-        node = self.cache.get(NODE, name)
-        if node is not None:
-            self.kubelets.look(node)
-
     def lacks_kubelet(self, name: str) -> bool:
-        """Whether we have seen a node's Lease go without renewal, and nothing answers at its kubelet's port."""
-        node = self.cache.get(NODE, name)
-        unrenewed_s = min(self.leases.age_s(name) or 0.0, self.cache.seen_for_s(LEASE))
-        contact = self.kubelets.look(node) if node is not None and unrenewed_s > _UNRENEWED_S else None
-        return contact is not None and not contact.answers
+        """Whether this node's Lease has gone without renewal, and nothing answers at its kubelet's port."""
+        signs = self.probes.read(name)
+        if min(signs.lease_age_s or 0.0, self.cache.seen_for_s(LEASE)) <= SILENT_LEASE_S:
+            return False
+        self.probes.suspect(name)
+        return signs.port.is_known and not signs.port.answers
 
 
 def ignore(*_measured: object) -> None:
@@ -330,8 +319,8 @@ def _open_kubernetes(
 ) -> _Sight:
     kube = Kube(kube_config(settings, base), ignore if measures is None else measures.kubernetes_answered)
     undo.append(kube.close)
-    leases = LeaseAges()
-    cache = Cache(kube, on_change=leases.observe)
+    samples = SampleLog()
+    cache = Cache(kube, on_change=LeaseSamples(samples))
     cache.start()
     undo.append(cache.stop)
     labelled = make_label_cache(kube)
@@ -343,11 +332,10 @@ def _open_kubernetes(
             if trouble is not None:
                 raise trouble
         log.warning("kubernetes_not_seen_completely_yet", waited_s=SYNC_TIMEOUT_S)
-    kubelets = Kubelets()
-    undo.append(kubelets.close)
     catalog = Catalog(cache, labelled)
     catalog.watch_diskless_pods()
-    return _Sight(kube, cache, leases, kubelets, catalog)
+    probes = Probes(settings.node, samples, cache, partial(list_database_servers, catalog, settings.cluster))
+    return _Sight(kube, cache, probes, catalog)
 
 
 def _fence_ourselves(
@@ -390,17 +378,18 @@ def _controller(
     store: Store,
     registry: Registry,
     sight: _Sight | None,
-    heartbeats: Heartbeats | None,
+    probes: Probes,
     alerts: AlertSender,
     measures: Measures | None,
     notifier: Notifier,
     alive: Callable[[], None],
 ) -> Controller:
-    notice = None if heartbeats is None else heartbeats.notice
-    cache, kubelets = (sight.cache, sight.kubelets) if sight else (None, None)
+    hearing = None if probes.peers is None else probes.peers.hearing
+    cache = sight.cache if sight else None
+    limits = Limits(unheard_s=seconds(settings.heartbeats.silence))
 
     def may_answer(node: str) -> bool:
-        return notice is None or notice.answers(node)
+        return not probes.read(node).is_hamgrd_port_silent
 
     questions = MountQuestions(store, lambda node: settings.host_access and may_answer(node))
 
@@ -423,15 +412,12 @@ def _controller(
             blocked_s=questions.blocked_s,
             answers_locally=partial(ask_node, store, may_answer),
         ),
-        fencer=_FencerFactory(settings, store, sight, questions),
+        fencer=_FencerFactory(settings, store, sight, questions, probes),
         cache=cache,
-        leases=sight.leases if sight else None,
-        kubelets=kubelets,
+        probes=probes,
         catalog=sight.catalog if sight else None,
-        notice=notice,
-        lookout=None
-        if heartbeats is None
-        else Lookout(heartbeats.hearing, heartbeats.notice, cache, kubelets, store.limits.grace_s),
+        hearing=hearing,
+        lookout=None if hearing is None else Lookout(hearing, probes, cache, limits, store.limits.grace_s),
         alive=alive,
         on_leading=on_leading,
         alerts=alerts,
@@ -447,6 +433,7 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
     return ControllerSettings(
         node=settings.node,
         lease_age_s=seconds(times.lease_age),
+        unheard_s=seconds(settings.heartbeats.silence),
         settle_s=seconds(times.settle),
         join_wait_s=seconds(times.join_wait),
         api_stale_s=seconds(times.api_stale),
@@ -467,7 +454,10 @@ def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
 class _FencerFactory:
     """Makes a fencer when the controller begins a term, or when the fencing settings change in one."""
 
-    def __init__(self, settings: Settings, store: Store, sight: _Sight | None, questions: MountQuestions) -> None:
+    def __init__(
+        self, settings: Settings, store: Store, sight: _Sight | None, questions: MountQuestions, probes: Probes
+    ) -> None:
+        self._probes = probes
         self._settings = settings
         self._store = store
         self._sight = sight
@@ -499,7 +489,7 @@ class _FencerFactory:
                 last_seen=lambda name, namespace: cache.final_state(POD, name, namespace) if cache else None,
                 unmounted=self._unmounted,
                 kubelet_lives=kubelet_lives,
-                kubelet_answers=lambda node: cache is not None and dial_node(cache, node),
+                kubelet_answers=self._probes.take_last_look,
                 until_detached=lambda names: cache.until_one_goes(VOLUME_ATTACHMENT, names) if cache else time.sleep,
                 confirmed=records.confirmed,
                 programs=fence_programs(self._settings),

@@ -357,6 +357,10 @@ class Fences:
         """Return whether a fence of the node, or of a pod on it, is running."""
         return any(record.target.node == node for record in self.running)
 
+    def list_targets(self) -> set[str]:
+        """Return the nodes of which `is_fencing` is true."""
+        return {record.target.node for record in self.running}
+
     def is_taking_node(self, node: str) -> bool:
         """Like `is_fencing`, but without the moves from a sick node, which lives on."""
         return any(record.target.node == node and record.reason.code != SICK_NODE for record in self.running)

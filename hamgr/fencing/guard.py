@@ -16,9 +16,8 @@ from hamgr.fencing.fencer.reasons import SICK_NODE, Reason, reason
 from hamgr.fencing.fencer.records import FenceRecord, Outcome
 from hamgr.kube.cache import Cache
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.times import PAUSE_S
 from hamgr.store.store import Store
-
-_TOGETHER_S = 1.0  # several heartbeats
 
 
 class FenceGuard:
@@ -82,17 +81,13 @@ class FenceGuard:
 
         Their verdicts come a heartbeat apart, or after a wait of their own. The first one alone would pass the guard.
         """
-        observations = self._observations
-        least_s = max(observations.measure_silence_s(node) - _TOGETHER_S, _TOGETHER_S)
-        members = (name for name in self._cluster.nodes if self._cluster_state.membership(name) in UP)
-        silent = set()
-        for name in members:
-            silence_s = observations.measure_silence_s(name)
-            if not observations.is_heard(name):  # without hamgrd, only its kubelet shows the silence
-                silence_s = max(silence_s, observations.measure_kubelet_silence_s(name))
-            if silence_s >= least_s or name in self._awaited or observations.late_s(name) is not None:
-                silent.add(name)
-        return silent
+        least_s = max(self._observations.get_verdict(node).unheard_s - PAUSE_S, PAUSE_S)
+        return {
+            name
+            for name, verdict in self._observations.verdicts.items()
+            if name in self._cluster.nodes and self._cluster_state.membership(name) in UP
+            if verdict.silent_s >= least_s or name in self._awaited or verdict.late_s or verdict.held_by
+        }
 
     def report_limit(self, past: Iterable[FenceRecord]) -> Iterator[Finding]:
         """Warn while `max-fences` would hold back the fence of a node that crashed now."""

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import threading
-import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 from math import inf
 from typing import Any
 
-from hamgr.kube.objects import LEASE, Kind, Obj, annotations_of, name_of, namespace_of
+from hamgr.kube.objects import Obj, annotations_of
 from hamgr.nesting import load_json
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
@@ -126,45 +124,6 @@ def has_taint(node: Mapping[str, Any], key: str) -> bool:
 def find_removal_taint(node: Mapping[str, Any]) -> str:
     """Return the key of a taint that announces the node's removal, or an empty string."""
     return next((key for key in _REMOVAL_TAINTS if has_taint(node, key)), "")
-
-
-class LeaseAges:
-    """How old each node's Lease is, by our own clock since we last *saw* renewTime change.
-
-    Time stamps of other machines are never compared with ours, as Kubernetes' own node controller does not
-    (node_lifecycle_controller.go). Give `observe` to the cache as a listener. Times are monotonic seconds.
-    """
-
-    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
-        self._clock = clock
-        self._lock = threading.Lock()
-        self._seen: dict[str, tuple[str, float]] = {}
-        self._before: dict[str, float] = {}  # when the renewal before the last was seen
-
-    def observe(self, kind: Kind, change: str, obj: Obj, old: Obj | None) -> None:
-        """A listener for Cache: takes what concerns node leases, ignores the rest."""
-        del old
-        if kind is not LEASE or namespace_of(obj) != "kube-node-lease":
-            return
-        renewed = str((obj.get("spec") or {}).get("renewTime") or "")
-        with self._lock:
-            if change == "DELETED":
-                self._seen.pop(name_of(obj), None)
-                self._before.pop(name_of(obj), None)
-            elif self._seen.get(name_of(obj), ("", 0.0))[0] != renewed:
-                self._before[name_of(obj)] = self._seen.get(name_of(obj), ("", -inf))[1]
-                self._seen[name_of(obj)] = (renewed, self._clock())
-
-    def age_s(self, node: str) -> float | None:
-        """Seconds since the lease was seen to be renewed; None: never seen."""
-        with self._lock:
-            seen = self._seen.get(node)
-        return None if seen is None else self._clock() - seen[1]
-
-    def previous_age_s(self, node: str) -> float:
-        """Seconds since the renewal before the last one; infinite if none was seen."""
-        with self._lock:
-            return self._clock() - self._before.get(node, -inf)
 
 
 def get_restrictions(node: Mapping[str, Any]) -> dict[str, Any]:

@@ -32,6 +32,8 @@ from hamgr.nodes.executors import Executors
 from hamgr.nodes.handover_clock import HandoverClock
 from hamgr.nodes.node_monitor import NodeMonitor
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.probes import Probes
+from hamgr.nodes.samples import SampleLog
 from hamgr.nodes.silent_nodes import SilentNodes
 from hamgr.protect.failover.permission import Permission
 from hamgr.resources.disks.disks import Disks
@@ -96,16 +98,15 @@ def assemble_leader(
     cluster_state.load(past.snapshots[STATE])
     cluster_state.upgrade(past.snapshots[STATE], recorder.inherited, now())
     cluster = Cluster(cluster_state, settings.node, now, Assembler(settings.node).assemble)
+    probes = deps.probes or Probes(settings.node, SampleLog(clock), None)
     observations = NodeObservations(
         snapshot=past.snapshots[MEMBERS],
         cache=deps.cache,
-        leases=deps.leases,
-        clock=deps.clock,
+        samples=probes.samples,
         promises=past.snapshots[PROMISES],
         goodbyes=past.snapshots[GOODBYES],
-        kubelets=deps.kubelets,
         hosts=past.snapshots[HOSTS],
-        notice=deps.notice,
+        hearing=deps.hearing,
         grace_s=lambda: deps.store.limits.grace_s if deps.store.delay_s() else 0.0,
     )
     executors, transitions = Executors(), Transitions()
@@ -170,6 +171,7 @@ def assemble_leader(
         observations=observations,
         executors=executors,
         clock=clock,
+        probes=probes,
         fences=fences,
         silent_nodes=silent_nodes,
         resources=Witnesses(

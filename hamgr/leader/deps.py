@@ -16,11 +16,10 @@ from hamgr.fencing.fencer.topology import FencingConfig
 from hamgr.fencing.fences import FencerPort
 from hamgr.kube.cache import Cache
 from hamgr.kube.gate import Gate
-from hamgr.kube.kubelets import Kubelets
-from hamgr.kube.nodes import LeaseAges
 from hamgr.leader.announcements import Listener
-from hamgr.nodes.heartbeat.notice import Notice
+from hamgr.nodes.heartbeat.hearing import Hearing
 from hamgr.nodes.lookout import Lookout
+from hamgr.nodes.probes import Probes
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.resources.executor.executor import ExecutorDeps
 from hamgr.resources.executor.registry import Registry
@@ -58,9 +57,8 @@ class ControllerDeps:
     executor_deps: ExecutorDeps
     fencer: FencerFactory
     cache: Cache | None = None
-    leases: LeaseAges | None = None
-    kubelets: Kubelets | None = None
-    notice: Notice | None = None
+    probes: Probes | None = None
+    hearing: Hearing | None = None
     alive: Callable[[], None] = lambda: None  # feeds the watchdog; called in every round
     on_leading: Callable[[Token | None], None] = lambda _token: None
     alerts: AlertSender | None = None

@@ -28,6 +28,7 @@ from hamgr.leader.session import LeaderSession
 from hamgr.leader.takeover import Takeover
 from hamgr.nodes.executor_protocol import PRESENT
 from hamgr.nodes.leader_choice import has_freer, has_idle_executor
+from hamgr.nodes.times import SUSPECT_S
 from hamgr.resources.execution.waiting import AWAITED
 from hamgr.store.errors import Deposed, StoreUnavailable
 from hamgr.store.format import UnsupportedFormat, check_format
@@ -72,6 +73,8 @@ class Controller:
         self._campaigned_at = float("-inf")
         self._vacant_at = deps.clock()  # when the leader's place was free, last
         self._gives_way_until = self._stands_back_until = float("-inf")
+        self._stands_aside_until = float("-inf")
+        self._was_isolated = False
         self._busy_at = deps.clock()  # when the cluster was not at rest, last
         self._offered_at = self._stays_until = float("-inf")  # its place, to a node without instances
         self._left_to_others: set[str] = set()  # fences for which we gave way
@@ -170,6 +173,11 @@ class Controller:
         if session.manages_nothing and self._others_may_manage():
             session.say_why_it_ends("it cannot read the cluster file; a hamgrd of another version takes over")
             self._gives_way_until = self._deps.clock() + _GIVES_WAY_S
+            self._step_down(hand_over=True)
+            return
+        if self._is_newly_isolated():
+            session.say_why_it_ends("it hears none of the other hamgrds; one that reaches more nodes takes over")
+            self._stands_aside_until = self._deps.clock() + _GIVES_WAY_S
             self._step_down(hand_over=True)
             return
         session.advance(events)
@@ -303,8 +311,22 @@ class Controller:
 
     def _misses_one_of(self, others: set[str]) -> bool:
         """Whether somebody's heartbeats have stopped: a change of leader would delay its fence."""
-        notice = self._deps.notice
-        return notice is not None and any(map(notice.suspects, others))
+        hearing = self._deps.hearing
+        return hearing is not None and any(map(hearing.is_suspect, others))
+
+    def _is_newly_isolated(self) -> bool:
+        """Whether two or more other hamgrds renew their leases, and this one has long heard none of them.
+
+        Only the others could move a database from this node. It says so once: if no node hears another, each tries.
+        """
+        hearing = self._deps.hearing
+        silent_s = min(hearing.silences().values(), default=0.0) if hearing else 0.0
+        if silent_s < SUSPECT_S:
+            self._was_isolated = False
+        if self._was_isolated or silent_s < 2 * DEFAULT_TTL_S + self._deps.store.limits.grace_s:
+            return False
+        self._was_isolated = True
+        return len(self._others()) > 1
 
     def _hears_another(self) -> bool:
         """Whether another daemon can take the place that we offer. A crashed one stays a member for seconds."""
@@ -333,7 +355,7 @@ class Controller:
         if not (vacant or now - self._campaigned_at >= (_CAMPAIGN_S if often else _GLANCE_S)):
             return
         giving_way = self._deps.clock() < self._gives_way_until
-        if (giving_way and self._hears_another()) or self._stands_back(vacant):
+        if (giving_way and self._hears_another()) or now < self._stands_aside_until or self._stands_back(vacant):
             return
         self._campaigned_at = self._deps.clock()
         if vacant and self._are_others_fitter():

@@ -31,6 +31,7 @@ from hamgr.leader.fence_progress import FenceProgress
 from hamgr.leader.fence_targets import FenceTargets
 from hamgr.leader.leaving_nodes import LeavingNodes
 from hamgr.nodes.disk_timing import DiskTiming
+from hamgr.nodes.evidence import list_evidence
 from hamgr.nodes.executors import Executors
 from hamgr.nodes.node_monitor import NodeMonitor
 from hamgr.nodes.node_set import WATCHED_ONLY, select_nodes
@@ -269,15 +270,15 @@ class Leader:
     def _what_is_lost(self, node: str) -> dict[str, Any]:
         """What ran on a node, when it was certainly alive for the last time, and by whose word, if that is known; and
         whether there is a maintenance, in which not all that comes of it is seen."""
-        sign = self.observations.last_sign(node)
-        heard: dict[str, Any] = {}
-        if sign is not None:
-            heard = {"heard_at": round(self._now() - sign[0], 3), "heard_by": sign[1]}
+        signs = self.observations.read_signs(node)
+        heard: dict[str, Any] = {"samples": list_evidence(signs)}
+        if (sign := signs.last_sign) is not None:
+            heard |= {"heard_at": round(self._now() - sign[0], 3), "heard_by": sign[1]}
         flags = (attributes_of(each).get("maintenance") for each in self.cluster.cib().nodes)
         unwatched = self.cluster.options().maintenance or any(map(is_true, flags))
         if runtime_trouble(self.observations.node_object(node) or {}):
             heard["served_at"] = None  # its pods have stayed Ready for minutes, whether or not their servers ran
-        elif sign is not None and (served_s := self.observations.bound_last_service_s(node)) > sign[0]:
+        elif sign is not None and (served_s := self.observations.bound_last_service_s(node) or 0.0) > sign[0]:
             heard["served_at"] = round(self._now() - served_s, 3)
         resources = self.resources.list_running(node)
         if self._catalog is not None and (placements := self._catalog.list_placements(node)):

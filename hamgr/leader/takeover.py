@@ -65,7 +65,8 @@ class Takeover:
         return not self._lookout.list_silent() and self._store.get(DEPOSED) is not None
 
     def _is_gone(self, node: str, lease: int) -> bool:
-        if not (self._lookout.is_lost(node) or self._lookout.is_unreachable(node)):
+        self._lookout.ask_store(node)
+        if not self._lookout.is_unreachable(node):
             return False
         granted_s, left_s = self._store.lease_left_s(lease)
         if left_s >= granted_s:  # a new etcd leader has extended the lease, and a renewal would have shortened it

@@ -11,9 +11,7 @@ from hamgr.cib.model import NodeState
 from hamgr.cib.roles import PROMOTED, role_of
 from hamgr.cluster.storage_times import DiskTimes
 from hamgr.clusterfile.fencing import Fencing
-
-DETECTION_S = 2.0
-"""A wait begins this far into the silence: by then heartbeats have shown it."""
+from hamgr.nodes.times import DETECTION_S
 
 _SLOW_MS = 8000
 _FRACTION = 0.15

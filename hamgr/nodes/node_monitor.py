@@ -1,4 +1,4 @@
-"""Gathers what is seen of every node in each round, and has `verdict.py` judge which nodes are up."""
+"""In each round, has the probes dial the nodes that are in doubt, and `verdict.py` judge which nodes are up."""
 
 from __future__ import annotations
 
@@ -7,19 +7,23 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from hamgr.api.status import Finding
+from hamgr.cib import history
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import ClusterState
+from hamgr.kube.nodes import ready
 from hamgr.nodes.executors import Executors
 from hamgr.nodes.node_life import NodeLife, read_node_life
 from hamgr.nodes.node_set import WATCHED_ONLY
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.probes import Probes
+from hamgr.nodes.samples import Channel, Key, Result
 from hamgr.nodes.silent_nodes import SilentNodes
-from hamgr.nodes.verdict import Limits, NodeView, judge_all
+from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, PROOF_S, SUSPECT_S
+from hamgr.nodes.verdict import Facts, Limits, judge
 
-_ASK_AGAIN_S = 1.0
-_WARN_LATE_S = 1.0  # a busy kubelet renews its Lease a little late
+_VISITS_PER_ROUND = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +39,8 @@ class NodeFences(Protocol):
     def cleared(self, node: str) -> bool: ...
 
     def is_fencing(self, node: str) -> bool: ...
+
+    def list_targets(self) -> set[str]: ...
 
     def is_taking_node(self, node: str) -> bool: ...
 
@@ -83,6 +89,7 @@ class NodeMonitor:
         observations: NodeObservations,
         executors: Executors,
         clock: Callable[[], float],
+        probes: Probes,
         fences: NodeFences,
         silent_nodes: SilentNodes,
         resources: ResourceSigns,
@@ -95,6 +102,8 @@ class NodeMonitor:
         self._cluster_state = cluster_state
         self._observations = observations
         self._executors = executors
+        self._probes = probes
+        self._to_visit: list[str] = []
         self._fences = fences
         self._lease_age_s = settings.lease_age_s
         self._clock = clock
@@ -113,29 +122,34 @@ class NodeMonitor:
         voters = {name for name in names if WATCHED_ONLY not in self._cluster_state.configured(name)}
         memberships = self._cluster_state.memberships
         by_kubelet = (name for name in names if memberships.get(name) is MembershipState.KUBELET)
-        unchanged = set(self._observations.select_punctual(by_kubelet, self._lease_age_s))
+        punctual = self._observations.select_punctual(by_kubelet, self._lease_age_s)
+        self._visit_in_turn(punctual)
+        unchanged = set(punctual).difference(self._fences.list_targets())
         names = [name for name in names if name not in unchanged]
         fenced = [name for name in names if memberships.get(name) is MembershipState.FENCED]
         returning = [name for name in fenced if self.shows_life(name)]
         self._fences.follow_fenced_nodes(fenced, returning)
         cleared = {name for name in returning if self._fences.cleared(name)}
-        observations = {name: self._view(name, voters, cleared=name in cleared) for name in names}
-        limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
+        facts = {name: self._gather_facts(name, voters, is_cleared=name in cleared) for name in names}
+        for name in names:
+            self._probe(name, facts[name])
         self.ask_witnesses()
+        limits = Limits(self._lease_age_s, self._settings.unheard_s, self._settled())
+        verdicts = {name: judge(self._observations.read_signs(name), facts[name], limits) for name in names}
+        self._observations.verdicts = verdicts
         changes = {
             node: (before, now)
-            for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
+            for node in names
+            if (before := facts[node].state) is not (now := verdicts[node].state)
             if now is not MembershipState.LOST or not self._resources.speak_for(node)
             if before is not MembershipState.LOST or not stays_lost(node)
         }
         for node, (before, now) in changes.items():
             if now is MembershipState.OFFLINE:
                 self.note_down(node)
-            view, has_lost_hamgrd = (
-                observations[node],
-                (before, now) == (MembershipState.MEMBER, MembershipState.KUBELET),
-            )
-            if has_lost_hamgrd and view.is_port_closed and not view.left:
+            has_lost_hamgrd = (before, now) == (MembershipState.MEMBER, MembershipState.KUBELET)
+            is_presumed = facts[node].ready is not None and not self._observations.read_signs(node).port.answers
+            if has_lost_hamgrd and is_presumed and not facts[node].has_left:
                 self._unconfirmed_since[node] = self._clock()
                 self._cluster_state.unconfirmed.write(node, _Unconfirmed())
         for node in sorted(self._cluster_state.unconfirmed.names):
@@ -143,7 +157,7 @@ class NodeMonitor:
             if node in self._observations.members or self._observations.renewed_within(node, for_s):
                 self._cluster_state.unconfirmed.delete(node)
         lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
-        may_return = {node for node in lost if not (observations[node].deleted or self._fences.is_fencing(node))}
+        may_return = {node for node in lost if not (facts[node].is_deleted or facts[node].is_fencing)}
         awaited = self.silent_nodes.find_awaited(may_return)
         return {node: change for node, change in changes.items() if node not in awaited}
 
@@ -153,7 +167,13 @@ class NodeMonitor:
         has_workloads = self._protected is not None and self._protected.has_workloads()
         presumed = set(self._observations.list_presumed_members() if has_workloads else ())
         for node in self._cluster.nodes:
-            if text := self._explain_doubt(node, presumed):
+            if pod := self._observations.get_verdict(node).held_by:
+                text = (
+                    f"node {node} does not respond, but pod {pod} there still answers. hamgr cannot tell whether it "
+                    "commits, and leaves it until it stops answering or Kubernetes marks the node NotReady"
+                )
+                yield Finding("node-silent", text, node=node)
+            elif text := self._explain_doubt(node, presumed):
                 yield Finding("member-gone", text, node=node)
 
     def _explain_doubt(self, node: str, presumed: Container[str]) -> str:
@@ -161,14 +181,25 @@ class NodeMonitor:
         membership = self._cluster_state.membership(node)
         if membership is MembershipState.MEMBER and node not in self._observations.members:
             return f"the hamgrd of {node} is gone, and the node's state is not known yet (`hamgr events --node {node}`)"
+        if membership is MembershipState.MEMBER and node not in self.silent_nodes.awaited and self._is_missed(node):
+            if node == self._settings.node:
+                return f"the leader on {node} reaches no other hamgrd, so clients may not reach {node} either"
+            return f"the hamgrd of {node} still has its lease, but does not answer the leader"
         if membership is MembershipState.KUBELET:
             if node in self._cluster_state.unconfirmed.names:
                 return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
-            if (self._observations.late_s(node) or 0.0) > _WARN_LATE_S and self._has_protected_pod(node):
+            is_late = self._observations.get_verdict(node).late_s > PAUSE_S  # a busy kubelet renews a little late
+            if is_late and self._has_protected_pod(node):
                 return f"no hamgrd runs on {node}, and its kubelet is late in renewing its Lease"
         if node in presumed and node != self._settings.node:
             return f"the leader has just started, and has not heard {node} yet"
         return ""
+
+    def _is_missed(self, node: str) -> bool:
+        """Whether the leader cannot reach the node's hamgrd. Of its own node: whether it can reach no other."""
+        names = self._observations.members.keys() - {node} if node == self._settings.node else {node}
+        signs = map(self._observations.read_signs, names)
+        return bool(names) and all(each.unheard_s >= PROOF_S and each.is_hamgrd_port_silent for each in signs)
 
     def _has_protected_pod(self, node: str) -> bool:
         return self._protected is not None and self._protected.has_pod_on(node)
@@ -192,26 +223,64 @@ class NodeMonitor:
         up = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
         self._resources.ask([node for node in up if not self._observations.is_heard(node)])
 
+    def note_failed_write(self, node: str, pod: str = "") -> None:
+        """Void the greeting of a pod, given as NAMESPACE/NAME, or of all on the node. Repeat this while it holds."""
+        self._probes.samples.add(node, Key(Channel.WRITE, Result.REFUSAL, subject=pod))
+
+    def take_last_look(self, node: str) -> bool:
+        """Return whether a Ready node answers now. This blocks for a moment. From any thread."""
+        return bool(ready(self._observations.node_object(node) or {})) and self._probes.take_last_look(node)
+
     def note_down(self, node: str) -> None:
         """The node is lost, fenced or offline from now on."""
         self._down_since[node] = self._clock()
 
-    def _view(self, node: str, others: set[str], *, cleared: bool) -> NodeView:
-        """What is seen of a node; where its Lease is late, what runs there is asked for a sign of life."""
-        heard_s = self._resources.measure_unheard_s(node)
-        if self._observations.late_s(node) is not None and (heard_s is None or heard_s > _ASK_AGAIN_S):
-            self._resources.ask_monitors(node)
-        membership = self._cluster_state.membership(node)
-        renewed = membership not in UP and self.shows_life(node) and not self._fences.is_fencing(node)
-        was_member = membership is MembershipState.MEMBER
-        view = self._observations.of(
-            node, others=others, was_member=was_member, cleared=cleared, heard_s=heard_s, renewed=renewed
-        )
+    def _gather_facts(self, node: str, others: set[str], *, is_cleared: bool) -> Facts:
+        state = self._cluster_state.membership(node)
+        facts = self._observations.read_facts(node, state, others)
         executor = self._executors.is_running(node) if self._is_classic(node) else None
-        emptied = executor is False and self._is_emptied(node)
-        if executor is False and node in self._executors.ended:
-            executor = True
-        return replace(view, member=view.member and self._is_there(node), executor=executor, emptied=emptied)
+        return replace(
+            facts,
+            is_member=facts.is_member and self._is_there(node),
+            has_executor=None if executor is None else executor or node in self._executors.ended,
+            is_emptied=executor is False and self._is_emptied(node),
+            is_fencing=self._fences.is_fencing(node),
+            has_returned=state not in UP and self.shows_life(node),
+            is_cleared=is_cleared,
+        )
+
+    def _visit_in_turn(self, nodes: list[str]) -> None:
+        waiting = self._to_visit or nodes
+        self._to_visit = waiting[_VISITS_PER_ROUND:]
+        for node in waiting[:_VISITS_PER_ROUND]:
+            self._probes.visit(node)
+
+    def _probe(self, node: str, facts: Facts) -> None:
+        """Have a node asked on every channel while anything about it is in doubt."""
+        signs, has_key = self._observations.read_signs(node), node in self._observations.members
+        is_late = not has_key and (signs.lease_age_s or 0.0) > LATE_S
+        is_missed = facts.state is MembershipState.MEMBER and (not has_key or signs.unheard_s >= SUSPECT_S)
+        if not (is_late or is_missed or facts.is_fencing or facts.ready != "True" or facts.state not in UP):
+            self._probes.visit(node)
+            return
+        self._probes.suspect(node)
+        if is_missed:
+            self._probes.ask_store(node)
+        if self._has_failed_write(node):
+            self.note_failed_write(node)
+        if is_late:
+            self._ask_monitors(node)
+
+    def _has_failed_write(self, node: str) -> bool:
+        is_read_only = any(disk.read_only for disk in self._observations.host(node).disks.values())
+        return is_read_only or any(map(history.has_open_failure, self._cluster_state.state(node).resources))
+
+    def _ask_monitors(self, node: str) -> None:
+        heard_s = self._resources.measure_unheard_s(node)
+        if heard_s is not None:
+            self._probes.samples.add(node, Key(Channel.MONITOR, Result.ANSWER), self._clock() - heard_s)
+        if heard_s is None or heard_s > DIAL_S:
+            self._resources.ask_monitors(node)
 
     def _is_emptied(self, node: str) -> bool:
         is_emptied = node in self._executors.emptied and not self._fences.is_fencing(node)
@@ -253,7 +322,8 @@ class NodeMonitor:
 
     def is_alive(self, node: str) -> bool:
         """Whether a node that is down shows life now, and not only at some time since."""
-        return self._is_there(node) or self.still_renews(node)
+        greets = self._observations.read_signs(node).greets and ready(self._observations.node_object(node) or {})
+        return self._is_there(node) or self.still_renews(node) or bool(greets)
 
     def still_renews(self, node: str) -> bool:
         """Whether the kubelet of a node that is down has renewed its Lease since, and lately."""

@@ -9,15 +9,12 @@ from math import inf
 from hamgr.api.status import Finding
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.event_recorder import EventRecorder
-from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import ClusterState
 from hamgr.kube.nodes import is_declared_off
 from hamgr.nodes.disk_timing import DiskTiming
-from hamgr.nodes.fence_cost import DETECTION_S, Patience, choose_patience
+from hamgr.nodes.fence_cost import Patience, choose_patience
 from hamgr.nodes.observations import NodeObservations
-
-_BACK_S = 2.0  # a node that is heard for less than this does not get a new wait
-_REJOIN_S = 2.0  # for a node whose heartbeats are back at the last moment, but not yet its lease
+from hamgr.nodes.times import DETECTION_S
 
 
 @dataclass(slots=True)
@@ -62,7 +59,7 @@ class SilentNodes:
         """Return those of the nodes that would be lost now which still have time to return."""
         now, self.due_at = self._clock(), inf
         for node, silence in list(self._silences.items()):
-            if silence.ended is not None and now - silence.ended >= _BACK_S:
+            if silence.ended is not None and now - silence.ended >= DETECTION_S:  # a shorter return earns no new wait
                 del self._silences[node]
             elif node in silent or silence.ended is None:
                 silence.ended = None if node in silent else now
@@ -86,7 +83,8 @@ class SilentNodes:
         if not (wait_s := patience.total_wait_s):
             return False
         silence = self._silences.get(node) or self._measure_silence(node, now)
-        end = silence.find_end(patience) + _REJOIN_S * self._observations.sends_heartbeats(node)
+        # If its heartbeats are back at the last moment, its member lease still needs a renewal.
+        end = silence.find_end(patience) + DETECTION_S * self._observations.sends_heartbeats(node)
         if now >= end:
             return False
         if node not in self._silences:
@@ -98,12 +96,8 @@ class SilentNodes:
         return True
 
     def _measure_silence(self, node: str, now: float) -> _Silence:
-        """A hamgrd or a kubelet may have ended long before the silence, so only the one that was alive counts."""
-        observations = self._observations
-        silent_s = unheard_s = observations.measure_silence_s(node)
-        if not unheard_s or self._cluster_state.membership(node) is not MembershipState.MEMBER:
-            silent_s = observations.measure_kubelet_silence_s(node)
-        return _Silence(now - max(silent_s, DETECTION_S), now - max(0.0, unheard_s - DETECTION_S))
+        verdict = self._observations.get_verdict(node)
+        return _Silence(now - max(verdict.silent_s, DETECTION_S), now - max(0.0, verdict.unheard_s - DETECTION_S))
 
     def list_findings(self) -> Iterator[Finding]:
         return (

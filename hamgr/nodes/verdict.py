@@ -1,164 +1,183 @@
-"""Decides which nodes are alive, from what the store and Kubernetes say about each. Pure.
+"""The failure detector: one pure function judges a node by its signs, and by what the store and Kubernetes say of it.
 
-A hamgrd proves its node's life by its member lease. Where none runs, or it was stopped cleanly, the node's own Lease
-and its Ready condition stand in, more slowly.
+A hamgrd shows its node's life by its heartbeats and its member lease. Where none runs, the kubelet stands in, more
+slowly. A server's greeting proves no commit, so it only postpones the verdict until the node is NotReady.
+The detector proves nothing: only a fence allows a second writer.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Collection
+from dataclasses import dataclass
 from math import inf
 
 from hamgr.cluster.membership import UP, MembershipState
+from hamgr.nodes.samples import Channel
+from hamgr.nodes.signs import Signs
+from hamgr.nodes.times import LATE_S, LEASE_AGE_S, PROOF_S, SILENT_LEASE_S, SUSPECT_S, UNHEARD_S
+
+MEMBER, KUBELET, LOST = MembershipState.MEMBER, MembershipState.KUBELET, MembershipState.LOST
 
 
 @dataclass(frozen=True, slots=True)
-class NodeView:
-    """What is seen of one node now.
+class Facts:
+    """What is declared or recorded about a node."""
 
-    member: its member key exists and does not say that the daemon is leaving.
-    silent: the members do not hear it any more, and nothing there answers (`hamgr.nodes.heartbeat.verdict`).
-    promised: this boot of it stops its own instances when its hamgrd is gone.
-    unasked: its kubelet is being asked whether it lives, and may still answer.
-    left: its hamgrd said goodbye since it was last a member (a clean stop).
-    cleared: the fencer has seen a fenced node come back clean: restarted, or rid of the fenced pods and volumes.
-    ready: Kubernetes' Ready condition; None when there is no such Node object.
-    deleted: there is no such object, though we see the Nodes.
-    unknown: that condition is `Unknown`: the node controller's word, not the kubelet's.
-    excused: it is `False` since a moment ago, for a reason that passes by itself; or `Unknown`, and no member's kubelet
-        gets through to the API server.
-    lease_age_s: seconds since the node's Lease was last *seen to change*, by our monotonic clock; None without one.
-    answers: the kubelet's own port has answered us just now. silent_s: for how long each dial of that port has met
-        silence; None when it has not, or was not dialed, which is done only once the Lease is late.
-    is_port_closed: that port did not answer while the node was well either, or is silent while the machine answers on
-        another. Then only the Lease can tell.
-    refuses: that port used to answer and now refuses connections: the machine runs, and its kubelet is stopped.
-    heard: something that runs on the node has itself answered a monitor that was begun after the Lease had become late.
-    renewed: the Lease of a node that is down was renewed since then, and nobody is fencing it.
-    """
-
-    member: bool = False
-    silent: bool = False
-    promised: bool = False
-    unasked: bool = False
-    left: bool = False
-    cleared: bool = False
-    ready: bool | None = None
-    deleted: bool = False
-    unknown: bool = False
-    excused: bool = False
-    lease_age_s: float | None = None
-    answers: bool = False
-    silent_s: float | None = None
-    is_port_closed: bool = False
-    heard: bool = False
-    renewed: bool = False
-    executor: bool | None = None  # on a node without a kubelet: whether its executor holds its lease; None: it has none
-    emptied: bool = False  # that executor has ended, and neither it nor the records know of anything running there
-    refuses: bool = False
+    state: MembershipState  # as it was last judged
+    is_member: bool = False  # its hamgrd has a member key of this boot, and is not leaving
+    has_left: bool = False  # its hamgrd has said goodbye
+    has_promised: bool = False  # it stops its own instances once its hamgrd is gone
+    voters: Collection[str] = ()  # the nodes whose hamgrds decide on its silence, including this one
+    ready: str | None = None  # the status of the Node's condition Ready; None without a Node
+    is_deleted: bool = False  # it has no Node, although the Nodes are in sight
+    is_excused: bool = False  # it is NotReady for a reason that passes by itself, or that all kubelets share
+    has_executor: bool | None = None  # on a node without a kubelet: its executor holds its lease
+    is_emptied: bool = False  # that executor has ended, and nothing is known to run there
+    is_fencing: bool = False
+    has_returned: bool = False  # it is down, and its hamgrd or its Lease was heard of since
+    is_cleared: bool = False  # it is fenced, and has restarted or got rid of the fenced pods and disks
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """When silence becomes a verdict.
+    """is_settled: the store has been in sight for long enough that a missing member key means a silent hamgrd."""
 
-    lease_age_s: a node without hamgrd is lost when its Lease has not moved for so long (kubelets renew each 10 s),
-        unless its kubelet, its machine or an instance there answers: then Kubernetes' own verdict is waited for (the
-        Ready condition, after 50 s).
-    silent_age_s, silence_s: and when it has not moved for so long and the kubelet's port has been silent for so long.
-    settled: whether our view of etcd has been whole for long enough that a missing member key means a silent member.
-    seen_for_s: for how long we have seen Leases without a break; what was renewed in one is not known.
+    lease_age_s: float = LEASE_AGE_S
+    unheard_s: float = UNHEARD_S
+    is_settled: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """state: LOST is subject to the node's time to return (`silent_nodes.py`).
+
+    silent_s: for how long nothing there has answered. unheard_s: the same, if heartbeats have measured it; else 0.
+    late_s: by how much the Lease of a node without hamgrd is late. held_by: the pod whose greeting keeps it from LOST.
     """
 
-    lease_age_s: float = 25.0
-    silent_age_s: float = 12.0
-    silence_s: float = 3.0
-    settled: bool = True
-    seen_for_s: float = inf
+    state: MembershipState
+    silent_s: float = 0.0
+    unheard_s: float = 0.0
+    late_s: float = 0.0
+    held_by: str = ""
 
 
-def judge(before: MembershipState, view: NodeView, limits: Limits) -> MembershipState:
-    """Give a node's standing from its last one and what is seen of it now."""
-    if view.member and not view.silent and (before is not MembershipState.FENCED or view.cleared):
-        return MembershipState.MEMBER
-    if view.emptied and before in UP:
+def judge(signs: Signs, facts: Facts, limits: Limits) -> Verdict:
+    is_cut_off = facts.state is MEMBER and is_unreachable(signs, facts, limits) and signs.has_missed_member_lease
+    if facts.is_member and not is_cut_off and (facts.state is not MembershipState.FENCED or facts.is_cleared):
+        state = MEMBER
+    elif facts.state in UP:
+        state = _judge_up(signs, facts, limits, is_cut_off)
+    else:
+        state = _judge_down(signs, facts, limits)
+
+    greeting = signs.greeting if facts.ready == "True" and not facts.has_promised else None
+    held_by = ""
+    if state is LOST and greeting and greeting.age_s < PROOF_S and (facts.state in UP or not facts.is_fencing):
+        state = MEMBER if facts.is_member else KUBELET
+        held_by = greeting.pod
+
+    greeted_s = greeting.age_s if greeting else inf
+    unheard_s = _measure_unheard_s(signs, greeted_s)
+    is_heard = facts.is_member and signs.is_beating
+    silent_s = unheard_s or (0.0 if is_heard else min(_measure_kubelet_silence_s(signs), greeted_s))
+    late_s = 0.0 if facts.is_member else max((signs.lease_age_s or 0.0) - LATE_S, 0.0)
+    return Verdict(state, silent_s, unheard_s, late_s, held_by)
+
+
+def _judge_up(signs: Signs, facts: Facts, limits: Limits, is_cut_off: bool) -> MembershipState:
+    """Judge a node that was up, and whose hamgrd does not vouch for it any more."""
+    if facts.is_emptied:
         return MembershipState.OFFLINE
-    if view.executor is not None and before in UP:
-        return _judge_by_executor(before, view, limits)
-    alive = _alive(view, limits)
-    match before:
-        case MembershipState.MEMBER:
-            if view.left:
-                return MembershipState.LOST if _silent(view, limits) else MembershipState.KUBELET
-            if view.silent:
-                return MembershipState.LOST
-            if not limits.settled or view.unasked:
-                return MembershipState.MEMBER
-            # Its hamgrd alone is gone. Whoever has promised to stop its instances then does so by now.
-            may_live = view.answers or (view.is_port_closed and not view.deleted)
-            only_hamgrd = may_live and not _silent(view, limits) and not view.promised
-            return MembershipState.KUBELET if only_hamgrd else MembershipState.LOST
-        case MembershipState.KUBELET:
-            is_lost = not alive and _silent(view, limits) and not _only_our_view(view)
-            return MembershipState.LOST if is_lost else MembershipState.KUBELET
-        case MembershipState.UNSEEN | MembershipState.OFFLINE:
-            return MembershipState.KUBELET if alive else before
-        case MembershipState.FENCED:
-            # A sign of life is not enough: it may be the partitioned host coming back with its old pods and mounts.
-            return MembershipState.KUBELET if alive and view.cleared else MembershipState.FENCED
-        case MembershipState.LOST:
-            return MembershipState.KUBELET if alive and view.renewed else MembershipState.LOST
+    if is_cut_off and not (facts.has_left and facts.has_executor is None):
+        return LOST
+    if facts.has_executor is not None:  # while hamgrd restarts, the executor takes the kubelet's place
+        if facts.has_executor and (facts.has_left or not facts.has_promised):
+            return KUBELET
+        return LOST if limits.is_settled else facts.state
+    if facts.state is MEMBER and not facts.has_left:
+        if not limits.is_settled or signs.awaits_first_answer:
+            return MEMBER
+        may_live = signs.port.answers or (not facts.is_deleted and (signs.is_beating or _is_firewalled(signs)))
+        if facts.has_promised or not may_live:
+            return LOST
+    elif facts.ready is None and signs.lease_age_s is None and not facts.is_deleted and facts.state is KUBELET:
+        return KUBELET  # nothing at all is known, which says more about this daemon than about the node
+    return LOST if _is_kubelet_dead(signs, facts, limits) else KUBELET
 
 
-def _judge_by_executor(before: MembershipState, view: NodeView, limits: Limits) -> MembershipState:
-    """While hamgrd restarts, the executor takes the kubelet's place as the node's sign of life."""
-    if view.silent:
-        return MembershipState.LOST
-    if view.executor and (view.left or not view.promised):
-        return MembershipState.KUBELET
-    return MembershipState.LOST if limits.settled else before
+def _judge_down(signs: Signs, facts: Facts, limits: Limits) -> MembershipState:
+    """A sign of life is not enough for a fenced node: it may have come back with its old pods and mounts."""
+    is_alive = facts.ready == "True" and _shows_life(signs, signs.lease_age_s, limits)
+    if facts.is_deleted:
+        is_alive = signs.port.answers
+    if facts.state is MembershipState.FENCED:
+        is_alive &= facts.is_cleared
+    elif facts.state is LOST:
+        is_alive &= facts.has_returned and not facts.is_fencing
+    return KUBELET if is_alive else facts.state
 
 
-def _alive(view: NodeView, limits: Limits) -> bool:
-    """Whether a node lives, by its kubelet's Lease and, when that is late, by what answers there."""
-    if view.deleted:  # its Lease goes with the Node object
-        return view.answers
-    if not view.ready or view.lease_age_s is None:
+def is_unreachable(signs: Signs, facts: Facts, limits: Limits) -> bool:
+    """Whether a majority misses the node's heartbeats, and no port there answers. It may still reach the store."""
+    if facts.ready is not None:
+        is_kubelet_silent = signs.port.silent_s is not None
+    else:
+        is_kubelet_silent = not signs.is_asked(Channel.KUBELET_PORT) or (signs.port.is_known and not signs.port.answers)
+    return is_kubelet_silent and is_missed_by_majority(signs, facts.voters, limits.unheard_s)
+
+
+def is_missed_by_majority(signs: Signs, voters: Collection[str], unheard_s: float) -> bool:
+    if signs.unheard_s < unheard_s or not signs.is_hamgrd_port_silent:
         return False
-    if view.heard:
+    return 1 + len(signs.list_reporters(unheard_s).intersection(voters)) > len(voters) // 2
+
+
+def _is_firewalled(signs: Signs) -> bool:
+    """Whether only the Lease can tell: the kubelet's port is closed, or is silent while the machine answers."""
+    port = signs.port
+    return port.is_closed or (port.silent_s is not None and signs.machine_answered_s < PROOF_S)
+
+
+def _is_kubelet_dead(signs: Signs, facts: Facts, limits: Limits) -> bool:
+    """After an outage of the API server all Leases are old, and Kubernetes may give up nodes that could not object."""
+    if facts.is_deleted:  # its Lease goes with the Node
+        return not (signs.port.answers or signs.awaits_first_answer)
+    age_s = signs.unrenewed_s
+    is_too_soon = facts.ready == "Unknown" and age_s is not None and age_s < limits.lease_age_s
+    if not (facts.ready == "True" or is_too_soon or facts.is_excused):
         return True
-    if view.silent_s is not None and view.silent_s >= limits.silence_s:
-        return view.lease_age_s < limits.silent_age_s
-    return view.lease_age_s < limits.lease_age_s or view.answers or view.refuses
+    return not (_shows_life(signs, age_s, limits) or signs.awaits_first_answer)
 
 
-def _silent(view: NodeView, limits: Limits) -> bool:
-    """Whether a node's kubelet does not work, as far as we could have seen otherwise.
-
-    After an outage of the API server the Leases of all nodes are old, and none of them had a chance to renew it. Nor
-    had they to contradict a node controller that has given them up for that.
-    """
-    if view.deleted and view.unasked:
+def _shows_life(signs: Signs, lease_age_s: float | None, limits: Limits) -> bool:
+    """Whether the Lease is recent enough, or else something on the node answers."""
+    if lease_age_s is None:
         return False
-    age_s = None if view.lease_age_s is None else min(view.lease_age_s, limits.seen_for_s)
-    too_soon = view.unknown and age_s is not None and age_s < limits.lease_age_s
-    return not _alive(replace(view, lease_age_s=age_s, ready=too_soon or view.excused or view.ready), limits)
+    if signs.has_monitor_answered or signs.is_beating:
+        return True
+    port = signs.port
+    if port.silent_s is not None and port.silent_s >= PROOF_S:
+        return lease_age_s < SILENT_LEASE_S
+    return lease_age_s < limits.lease_age_s or port.answers or port.refuses
 
 
-def _only_our_view(view: NodeView) -> bool:
-    """Whether nothing at all is known, which says more about us than about the node."""
-    return view.ready is None and view.lease_age_s is None and not view.deleted
+def _measure_unheard_s(signs: Signs, greeted_s: float) -> float:
+    """Return the silence by heartbeats, or 0 if the node has outlived them: then only its hamgrd had ended."""
+    sign = signs.last_sign
+    answers = (
+        sign[0] if sign else inf,
+        signs.measure_age_s(Channel.KUBELET_PORT),
+        signs.measure_age_s(Channel.MEMBER_LEASE) + PROOF_S,  # the store's answer is about an earlier renewal
+        signs.machine_answered_s,
+        greeted_s,
+    )
+    silent_s = min(signs.unheard_s, *answers)
+    return silent_s if signs.unheard_s - silent_s < SUSPECT_S else 0.0
 
 
-def judge_all(
-    before: Mapping[str, MembershipState], observations: Mapping[str, NodeView], limits: Limits
-) -> dict[str, tuple[MembershipState, MembershipState]]:
-    """Give the nodes whose standing changes, as name -> (before, now)."""
-    changes = {}
-    for node, view in observations.items():
-        old = before.get(node, MembershipState.UNSEEN)
-        new = judge(old, view, limits)
-        if new is not old:
-            changes[node] = (old, new)
-    return changes
+def _measure_kubelet_silence_s(signs: Signs) -> float:
+    """Return for how long the kubelet has certainly been silent, by its port or by its late Lease."""
+    age_s = inf if signs.lease_age_s is None else signs.lease_age_s
+    by_port_s = min(signs.port.silent_s or 0.0, signs.machine_answered_s, age_s)
+    return max((signs.unrenewed_s or 0.0) - LATE_S, by_port_s, 0.0)

@@ -20,9 +20,8 @@ from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.fencing.fences import Fences
 from hamgr.kube.gateway import Kube
-from hamgr.kube.kubelets import check_answer
 from hamgr.kube.nodes import FENCED, ready
-from hamgr.kube.objects import Kind, Obj, name_of
+from hamgr.kube.objects import Kind, Obj, name_of, uid_of
 from hamgr.kube.pods import node_of
 from hamgr.nodes.node_monitor import NodeMonitor
 from hamgr.nodes.observations import NodeObservations
@@ -46,6 +45,7 @@ from hamgr.protect.watch.service_watch import ServiceWatch
 from hamgr.protect.watch.unready_dials import UnreadyDials
 from hamgr.protect.workloads.recovery_setting import explain_report_only
 from hamgr.protect.workloads.workload import Workload
+from hamgr.protect.workloads.write_probe import has_failed_write_probe
 from hamgr.store.shared import StoredRecord
 from hamgr.threads.apart import Submit
 from hamgr.threads.chore import Chore
@@ -94,7 +94,7 @@ class Protection:
         self._sweeper = TaintSweeper(cluster, cluster_state, observations, clock, now, catalog, kube, submit)
 
         # The chores run in threads of their own, and share what they find through the sightings.
-        sightings = Sightings()
+        self._sightings = sightings = Sightings()
         reports = KubeReports(kube, wake)
         self._retries = KubeletRetries(kube, clock, now)
         self._bars = NodeBars(cluster, now, kube, catalog, sightings, self._sweeper.find_stale_mount)
@@ -103,7 +103,7 @@ class Protection:
             if reached
             else None
         )
-        replacement = ListedPodReplacement(kube, self._is_back)
+        replacement = ListedPodReplacement(kube, nodes.take_last_look)
         self.chores: list[Chore] = [
             reports,
             self._retries,
@@ -159,11 +159,6 @@ class Protection:
         self._names: set[str] = set()
         self._tainted = 0  # nodes
 
-    def _is_back(self, name: str) -> bool:
-        """From any thread. A kubelet that Kubernetes has given up reports to nobody, so its answer does not count."""
-        node = self._observations.node_object(name) or {}
-        return bool(ready(node)) and check_answer(node)
-
     @property
     def is_needed(self) -> bool:
         """Whether the leader must watch and fence nodes even without a cluster file."""
@@ -183,6 +178,7 @@ class Protection:
         if not self._catalog.is_complete:
             return False
         self._sweeper.advance(self._fences.records)
+        self._void_greetings()
         has_changed = False
         if self._cluster.file is not None:
             has_changed |= self.diskless.advance()
@@ -195,6 +191,14 @@ class Protection:
         has_changed |= self._has_removed_taint()
         has_changed |= self._have_names_changed()
         return has_changed
+
+    def _void_greetings(self) -> None:
+        """A server greets with a hung disk too, so one whose write probe has failed postpones no fence."""
+        events = self._sightings.probe_events
+        for placement in self._catalog.list_placements() if events else ():
+            for pod in (each for each in placement.pods if uid_of(each) in events):
+                if has_failed_write_probe(pod, events[uid_of(pod)]):
+                    self._nodes.note_failed_write(placement.node, f"{placement.namespace}/{name_of(pod)}")
 
     def _has_removed_taint(self) -> bool:
         before = self._tainted

@@ -51,7 +51,9 @@ _BEGINNINGS = {
     ),
     "closed-port": _rule(
         "A kubelet whose port was always closed to hamgr does not count as silent.",
-        ("nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
+        ("nodes/verdict", "signs.is_beating or _is_firewalled(signs)", "False"),
+        ("nodes/verdict", "greeting and greeting.age_s < PROOF_S", "False"),
+        ("nodes/probes", "self.read(node).greets", "False"),
         scenario="earlier/closed-kubelet-port-fences-healthy",
         audit="needless-restart",
     ),
@@ -298,7 +300,7 @@ _TAINTS = {
     ),
     "taint-until-back": _rule(
         "The taint stays until the node is back.",
-        ("protect/failover/taints", " and self._is_up(node)]", "]"),
+        ("protect/failover/taints", " or self._is_up(node)]", " or True]"),
         scenario="guards/node-without-disks-crashes",
         audit="early-untaint",
     ),

@@ -34,7 +34,9 @@ FAULTS = {  # by the name of the scenario that shows each
     "short-cut-moves-server": revert("working-server-stopped", ("nodes/fence_cost", "min(move_s, _LONGEST_S)", "0")),
     "closed-kubelet-port-fences-healthy": revert(
         "needless-restart",
-        ("nodes/observations", "is_port_closed=contact is not None", "is_port_closed=False"),
+        ("nodes/verdict", "signs.is_beating or _is_firewalled(signs)", "False"),
+        ("nodes/verdict", "greeting and greeting.age_s < PROOF_S", "False"),
+        ("nodes/probes", "self.read(node).greets", "False"),
     ),
     "node-deleted-before-fence": revert(
         "yes-without-failover",

@@ -87,6 +87,8 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
         who = f" [{step.who}]" if step.who else ""
         text = shortened(step.text, _LONGEST_REASON if step.kind in _WITH_REASONS else _LONGEST)
         lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {kind:<11} {text}{who}")
+    if incident.signs:
+        lines += ["", "What hamgr had heard before it found the node lost:", *(f"  {line}" for line in incident.signs)]
     return "\n".join(map(escape_controls, lines))
 
 

@@ -42,9 +42,8 @@ class FencerDeps:
     promise_stands(target): whether the node still promises to fence itself as it did when the fence began.
     last_seen(name, namespace): the last state of a pod that is gone, as the watch cache saw it.
     unmounted(node, pv): whether the hamgrd on that node has proved that the volume is mounted there no more.
-    kubelet_lives(node, within_s): whether the node's kubelet has shown life within the last so many seconds; asking
-        makes it find out.
-    kubelet_answers(node): dials the node's kubelet, and waits a moment for the answer.
+    kubelet_lives(node, within_s): whether the node's kubelet has shown life within the last so many seconds.
+    kubelet_answers(node): dials the node's kubelet, and waits a moment for the answer. A server's greeting counts too.
     until_detached(attachments): a pause that a watch ends early when one of them goes: a reason to look, no proof.
     programs: which fence agents this node runs.
     superseded_by(fence): the fence that has taken the place of that one; empty: none.

@@ -160,8 +160,6 @@ class Run:
                 return Fail(reason("detach-overdue", node=node))
             if found.failure is not None:
                 self._update(note_once(self.record, found.failure))
-        elif record.last_resort:
-            self._stop.explain_hold(record)  # has the kubelet dialed, so that the answer is there in time
         return None
 
     def _update(self, record: FenceRecord) -> None:

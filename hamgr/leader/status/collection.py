@@ -62,11 +62,11 @@ def take_leader_view(
     deps: ControllerDeps,
     background: Background,
 ) -> LeaderView:
-    members, config, notice = observations.members, deps.store.config, deps.notice
+    members, config, hearing = observations.members, deps.store.config, deps.hearing
     others = (node for node in members if node != settings.node)
-    unheard = [node for node in others if notice and notice.was_never_heard(node)]
+    unheard = [node for node in others if hearing and hearing.was_never_heard(node)]
     silent = [
-        node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
+        node for node in members if hearing and hearing.measure_process_silence_s(node, members[node].id) > _SILENT_S
     ]
     down = frozenset(node for node in cluster.nodes if cluster_state.membership(node) not in UP)
     daemons = DaemonFacts(

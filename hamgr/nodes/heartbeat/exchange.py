@@ -17,8 +17,9 @@ import structlog
 
 from hamgr.clock import boottime
 from hamgr.kube.kubelets import Heard
-from hamgr.nodes.heartbeat.hearing import INTERVAL_S, Hearing
+from hamgr.nodes.heartbeat.hearing import Hearing
 from hamgr.nodes.heartbeat.message import seal, unseal
+from hamgr.nodes.times import HEARTBEAT_S
 
 _PACKET = 4096
 _BUFFER = 1 << 20
@@ -102,7 +103,7 @@ class Exchange:
         while not self._stop.is_set():
             try:
                 self._answer_until(due)
-                due = max(due + INTERVAL_S, self._clock())  # what was missed is not made up for
+                due = max(due + HEARTBEAT_S, self._clock())  # what was missed is not made up for
                 self._round()
             except Exception:  # without heartbeats the leases decide: no reason to end anything
                 log.exception("heartbeat_failed")

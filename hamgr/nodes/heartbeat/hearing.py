@@ -8,21 +8,15 @@ In a large cluster, a member hears only its neighbors on the `Ring`. The leader 
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from math import inf, isfinite
 
 from hamgr.nodes.heartbeat.message import MAX_REPORTS, Heartbeat
+from hamgr.nodes.times import PAUSE_S, ROUTINE_S, SUSPECT_S
 
 MAX_PEERS = MAX_REPORTS
-INTERVAL_S = 0.25
-"""Each member sends a heartbeat, and reads those of the others, so often."""
-SUSPECT_S = 0.6
-"""A member that was not heard for so long is asked, and reported to the others."""
-_STOOD_STILL_S = 1.0
-_REPORTS_LAST_S = 1.0
-_FORGET_S = 60.0  # then a process with a lower number is believed as well: etcd was restored from a backup
 
 
 class Ring:
@@ -61,8 +55,15 @@ class _Heard:
 class Hearing:
     """What one member has heard of the others. Thread-safe; times are monotonic seconds."""
 
-    def __init__(self, node: str, id: str, boot_id: str, incarnation: int, address: str) -> None:
-        """Who this member is, as its own heartbeats say it."""
+    def __init__(
+        self, node: str, id: str, boot_id: str, incarnation: int, address: str, only_members_vote: bool = False
+    ) -> None:
+        """Who this member is, as its own heartbeats say it.
+
+        only_members_vote: where daemons are few on purpose, nodes without one must not count against a majority.
+        """
+        self._only_members_vote = only_members_vote
+        self._greeted_at: Mapping[tuple[str, str], float] = {}
         self._me = Heartbeat(node, id, boot_id, incarnation, 0, address)
         self._lock = threading.Lock()
         self._heard: dict[str, _Heard] = {}
@@ -76,7 +77,11 @@ class Hearing:
         """The members that there are, (node, address) each: who is heard of nowhere else is forgotten."""
         with self._lock:
             known = {node: address for node, address in addresses if node != self._me.node and address}
-            heard = {node: found for node, found in self._heard.items() if self._looked - found.at < _FORGET_S}
+            heard = {
+                node: found
+                for node, found in self._heard.items()
+                if node in known or self._looked - found.at < ROUTINE_S
+            }
             if not self._ring.is_full_mesh:  # former members must not take the places of live peers
                 heard = {n: found for n, found in heard.items() if n in known or self._silent_s(found) < SUSPECT_S}
             self._heard = heard
@@ -93,7 +98,7 @@ class Hearing:
     def addresses(self, leader: str = "") -> tuple[str, ...]:
         """To whom heartbeats are sent: the peers, and the leader while there is a silence to report."""
         with self._lock:
-            receivers = self._peers | {leader} if self._me.silent else self._peers
+            receivers = self._peers | {leader} if self._me.silent or self._me.greeted else self._peers
             return tuple(address for node, address in self._addresses.items() if node in receivers)
 
     @property
@@ -111,7 +116,9 @@ class Hearing:
 
     def find_voters(self, node: str, others: Collection[str]) -> Collection[str]:
         """Return who decides on a node's silence: the other nodes, or in a large cluster its peers and this member."""
-        return others if self.is_full_mesh else self._ring.find_peers(node) | {self._me.node}
+        if not self.is_full_mesh:
+            return self._ring.find_peers(node) | {self._me.node}
+        return self.list_members().intersection(others) if self._only_members_vote else others
 
     def address_of(self, node: str) -> str:
         """Where a member takes heartbeats; empty: not known."""
@@ -126,7 +133,8 @@ class Hearing:
             last = self._heard.get(beat.node)
             if beat.node == self._me.node:
                 return False
-            if last is not None and beat.number <= last.beat.number and at - last.at < _FORGET_S:
+            # After that time a lower number is believed too: etcd was restored from a backup.
+            if last is not None and beat.number <= last.beat.number and at - last.at < ROUTINE_S:
                 return False
             self._heard[beat.node] = _Heard(beat, at, self._looked if asked_at is None else asked_at)
             is_new = beat.node not in self._addresses
@@ -138,7 +146,7 @@ class Hearing:
     def listened(self, now: float) -> None:
         """All heartbeats that had arrived by now were noted."""
         with self._lock:
-            if now - self._looked > _STOOD_STILL_S:
+            if now - self._looked > PAUSE_S:
                 self._listening_since = now
             self._looked = now
             self._reported = self._collect_reports()
@@ -152,11 +160,19 @@ class Hearing:
     def listening_since(self) -> float:
         return self._listening_since
 
+    @property
+    def looked_at(self) -> float:
+        return self._looked
+
+    def tell_greetings(self, greeted_at: Mapping[tuple[str, str], float]) -> None:
+        """Have the next heartbeats say when these servers have last greeted, by node and pod."""
+        self._greeted_at = greeted_at
+
     def next_beat(self) -> Heartbeat:
         """What is to be sent now."""
         with self._lock:
-            me, missed = self._me, self._missed()
-            self._me = Heartbeat(me.node, me.id, me.boot_id, me.incarnation, me.sequence + 1, me.address, missed)
+            greeted = {server: round(max(self._looked - at, 0.0), 2) for server, at in self._greeted_at.items()}
+            self._me = replace(self._me, sequence=self._me.sequence + 1, silent=self._missed(), greeted=greeted)
             return self._me
 
     def _missed(self) -> dict[str, float]:
@@ -174,10 +190,13 @@ class Hearing:
     def _measure_peers(self) -> dict[str, float]:
         return {node: self._silent_s(found) for node, found in self._heard.items() if node in self._peers}
 
+    def _list_current(self) -> list[_Heard]:
+        return [each for each in self._heard.values() if self._looked - each.at < PAUSE_S]
+
     def _collect_reports(self) -> dict[str, float]:
         """Return the longest silence reported just now for each distant member."""
         reported: dict[str, float] = {}
-        for found in (each for each in self._heard.values() if self._looked - each.at < _REPORTS_LAST_S):
+        for found in self._list_current():
             for node in filter(self.is_distant, found.beat.silent):
                 reported[node] = max(found.beat.silent[node], reported.get(node, 0.0))
         return reported
@@ -188,12 +207,17 @@ class Hearing:
             return None if found is None else self._silent_s(found)
         return min(self._reported.get(node, 0.0), inf if found is None else self._silent_s(found))
 
+    def measure_all(self) -> dict[str, float]:
+        """Return `silent_s` of each member that was heard, or that its own peers report as silent."""
+        with self._lock:
+            return {node: self._measure(node) or 0.0 for node in {**self._heard, **self._reported}}
+
     def suspects(self) -> tuple[str, ...]:
         """The members that were heard and are not any more."""
-        with self._lock:
-            return tuple(
-                node for node in {**self._heard, **self._reported} if (self._measure(node) or 0.0) >= SUSPECT_S
-            )
+        return tuple(node for node, silent_s in self.measure_all().items() if silent_s >= SUSPECT_S)
+
+    def is_suspect(self, node: str) -> bool:
+        return (self.silent_s(node) or 0.0) >= SUSPECT_S
 
     def silent_s(self, node: str) -> float | None:
         """For how long we, or a distant member's peers, have listened and heard nothing; None: it was never heard."""
@@ -223,12 +247,38 @@ class Hearing:
             found = self._heard.get(node)
             return found.at - found.deaf_s if found is not None and found.beat.id == id else None
 
-    def reporters(self, node: str, silence_s: float) -> frozenset[str]:
-        """Who else says, in a heartbeat of just now, that it has not heard a member for so long."""
+    def was_never_heard(self, node: str) -> bool:
+        """Whether a member owes this one heartbeats, and none has arrived."""
+        return not self.is_distant(node) and self.lived_at(node) is None
+
+    def was_heard_since(self, node: str, id: str, since: float) -> bool | None:
+        """Whether the process with this member key was heard since then; None: it was never heard at all."""
+        if self.is_distant(node):
+            return not self.is_suspect(node)
+        at = self.last_heard(node, id)
+        return None if at is None else at > since
+
+    def measure_process_silence_s(self, node: str, id: str) -> float:
+        """Return the silence of the hamgrd with this member id. That of an earlier one on its node does not count."""
+        is_known = self.is_distant(node) or self.last_heard(node, id) is not None
+        return self.silent_s(node) or 0.0 if is_known else 0.0
+
+    def list_reports(self, node: str) -> dict[str, float]:
+        """Return for how long each other member that is heard now says that it has missed the node."""
         with self._lock:
-            return frozenset(
-                other
-                for other, found in self._heard.items()
-                if other != node and self._looked - found.at < _REPORTS_LAST_S
-                if found.beat.silent.get(node, 0.0) >= silence_s
-            )
+            beats = (each.beat for each in self._list_current())
+            return {beat.node: beat.silent.get(node, 0.0) for beat in beats if beat.node != node}
+
+    def list_missed_by_others(self) -> set[str]:
+        """Return the peers that another member misses now. The leader may be that one."""
+        with self._lock:
+            return {node for each in self._list_current() for node in each.beat.silent if node in self._peers}
+
+    def list_greetings(self) -> list[tuple[str, str, str, float]]:
+        """Return the greetings that other members have just reported: the member, the node, the pod, and when."""
+        with self._lock:
+            return [
+                (each.beat.node, node, pod, each.lived_at - age_s)
+                for each in self._list_current()
+                for (node, pod), age_s in each.beat.greeted.items()
+            ]

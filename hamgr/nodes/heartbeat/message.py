@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from hamgr.nesting import load_json
 
 MAX_REPORTS = 16
+MAX_GREETINGS = 4
 """A heartbeat has to fit in one packet."""
 _MAC_BYTES = 16
 
@@ -25,6 +26,7 @@ class Heartbeat:
     id: as in its member key. incarnation: of the process, greater than that of every earlier one on this node.
     sequence: greater with each heartbeat. address: HOST:PORT at which it takes heartbeats.
     silent: the members that it does not hear, each with the seconds since it last did; itself if it hears none.
+    greeted: the servers on suspected nodes that have just greeted it, by node and pod, each with the seconds since.
     """
 
     node: str
@@ -34,6 +36,7 @@ class Heartbeat:
     sequence: int
     address: str
     silent: Mapping[str, float] = field(default_factory=dict)
+    greeted: Mapping[tuple[str, str], float] = field(default_factory=dict)
 
     @property
     def number(self) -> tuple[int, int]:
@@ -42,8 +45,9 @@ class Heartbeat:
 
 
 def seal(beat: Heartbeat, key: bytes) -> bytes:
-    """The heartbeat as a packet."""
-    said = [beat.node, beat.id, beat.boot_id, beat.incarnation, beat.sequence, beat.address, dict(beat.silent)]
+    """Return the heartbeat as a packet. Greetings travel among the silences, as NODE/POD, which is no node's name."""
+    ages = {**beat.silent, **{f"{node}/{pod}": seconds for (node, pod), seconds in beat.greeted.items()}}
+    said = [beat.node, beat.id, beat.boot_id, beat.incarnation, beat.sequence, beat.address, ages]
     text = json.dumps(said, separators=(",", ":")).encode()
     return _mac(text, key) + text
 
@@ -55,8 +59,11 @@ def unseal(packet: bytes, key: bytes) -> Heartbeat:
         raise ValueError("it is not signed with the cluster's key")
     try:  # whoever has the key is one of us, of another version perhaps
         node, member, boot_id, incarnation, sequence, address, silent = load_json(text)
-        missed = {str(name): float(seconds) for name, seconds in silent.items()}
-        return Heartbeat(str(node), str(member), str(boot_id), int(incarnation), int(sequence), str(address), missed)
+        ages = {str(name).partition("/")[::2]: float(seconds) for name, seconds in silent.items()}
+        missed = {name: seconds for (name, pod), seconds in ages.items() if not pod}
+        greeted = {(name, pod): seconds for (name, pod), seconds in ages.items() if pod}
+        sender = str(node), str(member), str(boot_id), int(incarnation), int(sequence), str(address)
+        return Heartbeat(*sender, missed, greeted)
     except (TypeError, AttributeError) as error:
         raise ValueError(f"no heartbeat of this version: {error}") from None
 

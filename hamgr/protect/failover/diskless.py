@@ -18,9 +18,9 @@ from hamgr.kube.nodes import is_declared_off
 from hamgr.kube.objects import POD, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.platform_pods import name_deployment
 from hamgr.kube.pods import has_run, node_of
-from hamgr.nodes.fence_cost import DETECTION_S
 from hamgr.nodes.node_monitor import NodeMonitor
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.times import DETECTION_S
 from hamgr.protect.failover.facts import explain_missing_pod
 from hamgr.protect.failover.permission import Permission
 from hamgr.protect.failover.steps import Facts, Owner, Phase, Step, choose_step
@@ -131,7 +131,7 @@ class DisklessPods:
         file = self._cluster.file
         obj = self._observations.node_object(node)
         wait_s = SILENCE_S if file is None or file.fencing.wait is None else parse_ms(file.fencing.wait) / 1000
-        silent_s = self._observations.measure_silence_s(node) or self._observations.measure_kubelet_silence_s(node)
+        silent_s = self._observations.get_verdict(node).silent_s
         left_s = 0.0 if obj is None or is_declared_off(obj) else wait_s - max(silent_s, DETECTION_S)
         return self._clock() + max(left_s, _AFTER_DATABASES_S if self._catalog.list_placements(node) else 0.0)
 

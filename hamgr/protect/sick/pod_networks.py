@@ -98,14 +98,16 @@ class PodNetworks(Chore):
     def _test_nodes(self, suspected: set[str]) -> dict[str, bool]:
         """Return whether hamgr's pod answers on each node, unless its silence proves nothing. Raises KubeError.
 
-        The machine itself must have answered since the suspicion began. Otherwise the whole node is lost.
+        The machine must have answered, or renewed its Lease, since the suspicion began. Otherwise it is lost.
         """
         self._suspicions = {node: self._follow_suspicion(node) for node in sorted(suspected)}
         now = self._clock()
-        is_reachable = self._observations.is_machine_reachable
         alive = []
         for node, suspicion in self._suspicions.items():
-            if is_reachable(node, now - suspicion.since) and now >= suspicion.since + _FIRST_S:
+            is_alive = self._observations.is_heard(node) or self._observations.kubelet_lives(
+                node, now - suspicion.since
+            )
+            if is_alive and now >= suspicion.since + _FIRST_S:
                 alive.append(node)
         alive.sort(key=self._is_due, reverse=True)
         found = {node: self._test_node(node, suspected) for node in alive[:_MOST_NODES]}
@@ -121,7 +123,7 @@ class PodNetworks(Chore):
     def _test_node(self, node: str, suspected: Collection[str]) -> bool | None:
         if (works := self._reach_hamgrd(node)) is not False:
             return works
-        if node == self._settings.node or self._observations.is_heard_by_peers(node):
+        if node == self._settings.node or self._observations.is_heard_by_peers(node, self._settings.unheard_s):
             return None
         thirds = sorted(set(self._observations.members) - {self._settings.node, *suspected})
         if not any(map(self._reach_hamgrd, thirds[:_MOST_THIRD_NODES])):  # this daemon's own network may be dead

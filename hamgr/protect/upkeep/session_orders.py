@@ -25,7 +25,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, POD, SERVICE, Obj, is_instance, namespace_of
 from hamgr.kube.pods import addresses_of, has_ended, node_of
-from hamgr.nodes.fence_cost import DETECTION_S
+from hamgr.nodes.times import DETECTION_S
 from hamgr.protect.upkeep.order_book import BUSY_FOR_S, BUSY_S, IDLE_S, STALE_S, OrderBook, Progress
 from hamgr.protect.upkeep.resets import list_ports
 from hamgr.protect.workloads.catalog import Catalog

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterable
 from math import ceil
 
 from hamgr.kube.objects import Obj
+from hamgr.kube.pod_events import PodEvent
 from hamgr.protect.workloads.known_images import identify_image
-from hamgr.protect.workloads.servers import Server
+from hamgr.protect.workloads.servers import Server, list_servers
 
 FILE = ".hamgr-probe"
 """The old probe's file. Today's probe has none."""
@@ -34,6 +36,13 @@ _RUN_OWN_COMMAND = 'exec "$@"'
 def has_write_probe(server: Server) -> bool:
     """Judge by the words of the liveness probe's command. A script that it calls cannot be seen."""
     return bool(_WRITES.search(" ".join(_read_command(server.spec.get("livenessProbe")))))
+
+
+def has_failed_write_probe(pod: Obj, events: Iterable[PodEvent]) -> bool:
+    probed = {server.name for server in list_servers(pod) if has_write_probe(server)}
+    return any(
+        each.container in probed and (each.is_failure_of("Liveness") or each.is_liveness_kill) for each in events
+    )
 
 
 def make_write_probe(server: Server, directory: str) -> Obj | None:

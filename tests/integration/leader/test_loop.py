@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
-from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock
 
@@ -13,9 +12,11 @@ import pytest
 import structlog
 from fixtures.etcd import EtcdServer
 from fixtures.leader_world import ModelFencer
+from fixtures.signs import DescribedSamples
 from fixtures.waiting import wait_until
 
 from hamgr.api.requests import Switched
+from hamgr.clock import boottime
 from hamgr.cluster.settings import ControllerSettings
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.host import HostView
@@ -28,6 +29,8 @@ from hamgr.leader.events import Vacancy
 from hamgr.leader.loop import Controller
 from hamgr.leader.requests.handlers import Following, Inquiry, RequestHandlers
 from hamgr.leader.status.draft import Draft
+from hamgr.nodes.heartbeat.hearing import Hearing
+from hamgr.nodes.probes import Probes
 from hamgr.resources.executor.executor import Executor, ExecutorDeps
 from hamgr.resources.executor.operations import Op
 from hamgr.resources.executor.registry import Registry
@@ -196,6 +199,23 @@ def test_no_place_is_offered_to_a_daemon_that_is_blind_or_has_no_kubelet(
     wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
 
 
+def make_hearing(is_suspect, silences=dict):
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    hearing.is_suspect, hearing.silences = is_suspect, silences
+    return hearing
+
+
+@pytest.mark.parametrize(("others", "hands_over"), [(["n2", "n3"], True), (["n2"], False)])
+def test_a_leader_that_hears_none_of_several_members_hands_over(run, store, others, hands_over):
+    store.transact(puts={f"members/{node}": {"node": node} for node in others})
+    silences = dict.fromkeys(others, 0.0)
+    running = run(hearing=make_hearing(lambda node: silences[node] > 0, lambda: silences))
+    wait_until(lambda: running.leads)
+    silences.update(dict.fromkeys(others, 60.0))
+    running.let_pass(5)
+    assert ("handing_over" in [event["code"] for _, event in read_events(store)]) is hands_over
+
+
 @pytest.mark.essential
 def test_no_place_is_offered_while_a_host_may_have_crashed(
     run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
@@ -204,7 +224,7 @@ def test_no_place_is_offered_while_a_host_may_have_crashed(
     monkeypatch.setattr("hamgr.leader.session.LeaderSession.idle", True)
     store.transact(puts={"members/n2": {"node": "n2"}, "members/n3": {"node": "n3"}})
     missed = {"n3"}
-    running = run(cache=CacheWithInstance(), notice=SimpleNamespace(suspects=missed.__contains__))
+    running = run(cache=CacheWithInstance(), hearing=make_hearing(missed.__contains__))
     wait_until(lambda: running.leads)
     running.let_pass(15)
     assert "handing_over" not in [event["code"] for _, event in read_events(store)]
@@ -258,7 +278,7 @@ def test_a_blind_leader_does_not_give_way_to_a_host_that_has_just_crashed(run: A
     """That one has had no time to say that it is blind as well. But one that is cut off from us may see."""
     cache, blind_s = BlindCache(), [11.0]
     cache.staleness_s = lambda _kind=None: blind_s[0]  # type: ignore[method-assign]
-    running = run(cache=cache, notice=SimpleNamespace(suspects=lambda _node: True))
+    running = run(cache=cache, hearing=make_hearing(lambda _node: True))
     wait_until(lambda: running.leads)
     store.transact(puts={"members/n2": {"node": "n2"}})
     running.let_pass(10)
@@ -382,18 +402,6 @@ def test_a_member_makes_few_rounds_while_nothing_happens(store: Store, monkeypat
     assert controller._tick_s() == 0.2
 
 
-class Ears:
-    """What the members hear of each other: all of them, or none."""
-
-    hearing = True
-
-    def hears(self, _node: str) -> bool:
-        return self.hearing
-
-    def suspects(self, _node: str) -> bool:
-        return False
-
-
 def test_a_leader_makes_a_round_for_each_renewal_alone_until_a_node_is_not_heard(
     run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -403,11 +411,12 @@ def test_a_leader_makes_a_round_for_each_renewal_alone_until_a_node_is_not_heard
     monkeypatch.setattr(Controller, "_tick_s", lambda self: ticks.append(tick_s(self)) or ticks[-1])  # type: ignore[func-returns-value]
     members = {f"members/{node}": {"node": node, "boot_id": "b"} for node in ("n1", "n2")}
     store.transact(puts={**members, "config": {"text": "{cluster: review, nodes: [n1, n2]}"}})
-    ears = Ears()
-    running = run(notice=ears, fencer=lambda *_: ModelFencer(lambda _record: None))
+    heard = {"beat_s": 0}
+    probes = Probes("n1", DescribedSamples(boottime, lambda _node: heard), None)
+    running = run(probes=probes, fencer=lambda *_: ModelFencer(lambda _record: None))
     wait_until(lambda: running.leads and min(ticks[-3:]) > 0.5, 30)
     assert max(ticks[-2:]) < 1.0, "the renewal is not put off"
-    ears.hearing = False
+    heard.clear()
     running.let_pass(5)
     assert ticks[-3:] == [0.2] * 3
 
@@ -443,7 +452,7 @@ def test_however_long_it_takes_to_read_a_large_cluster_the_leadership_is_renewed
         return slow
 
     monkeypatch.setattr(session, "Past", slowly(session.Past))
-    monkeypatch.setattr(session, "assemble", slowly(session.assemble))
+    monkeypatch.setattr(session, "assemble_leader", slowly(session.assemble_leader))
     monkeypatch.setattr(session.LeaderSession, "_configure", slowly(session.LeaderSession._configure))
     run()
     wait_until(lambda: store.get("status") is not None, 30)
@@ -596,7 +605,7 @@ def test_an_offered_place_is_taken_back_when_the_other_daemon_falls_silent(run, 
     monkeypatch.setattr("hamgr.leader.session.LeaderSession.idle", True)
     store.transact(puts={"members/n2": {"node": "n2"}})
     missed = set()
-    running = run(cache=CacheWithInstance(), notice=SimpleNamespace(suspects=missed.__contains__))
+    running = run(cache=CacheWithInstance(), hearing=make_hearing(missed.__contains__))
     wait_until(lambda: any(event["code"] == "handing_over" for _, event in read_events(store)) and not running.leads)
     missed.add("n2")
     wait_until(lambda: running.leads)

@@ -25,6 +25,7 @@ pytestmark = pytest.mark.etcd
 
 LOST = SimpleNamespace(
     dial_kubelets=lambda: None,
+    ask_store=lambda _node: None,
     list_silent=lambda: {"n1"},
     is_lost=lambda _node: True,
     is_unreachable=lambda _node: True,

@@ -12,12 +12,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fixtures.signs import make_signs
 from fixtures.waiting import eventually, wait_until
 
 from hamgr.daemon.host import SILENCE_S, DiskWatch, HostReporter, KubeletWatch
 from hamgr.daemon.wiring import _Sight
 from hamgr.kube.host import DiskView, HostView, leftovers, mounted_volumes, room_needed
-from hamgr.kube.kubelets import Contact
 from hamgr.kube.volumes import Volume
 from hamgr.store.errors import StoreUnavailable
 
@@ -119,8 +119,10 @@ def test_its_other_signs_of_life_are_its_lease_and_its_port(
 ) -> None:
     parts: list[Any] = [
         SimpleNamespace(get=lambda *_: {}, seen_for_s=lambda _kind: seen_for_s),
-        SimpleNamespace(age_s=lambda _node: lease_age_s),
-        SimpleNamespace(look=lambda _node: Contact(answers)),
+        SimpleNamespace(
+            read=lambda _node: make_signs(lease_s=lease_age_s, port="answers" if answers else "refuses"),
+            suspect=lambda _node: None,
+        ),
     ]
     assert _Sight(None, *parts, None).lacks_kubelet("n1") is is_gone
 

@@ -9,7 +9,6 @@ from fixtures.supply import supply
 
 from hamgr.cib import history
 from hamgr.cli.main import main
-from hamgr.cluster.membership import MembershipState
 from hamgr.fencing.fencer.level import PlannedFence
 from hamgr.fencing.fencer.level_table import LEVELS
 from hamgr.fencing.fencer.observe import discover
@@ -19,7 +18,6 @@ from hamgr.fencing.local_proofs import find_unprovable
 from hamgr.fencing.local_targets import add_local_resources
 from hamgr.kube.absent import no_kube
 from hamgr.nodes.executor_protocol import Declaration
-from hamgr.nodes.verdict import Limits, NodeView, judge
 from hamgr.resources.fence_targets import PodTarget
 
 VIP = "{id: vip, agent: 'ocf:heartbeat:IPaddr2', params: {ip: 192.0.2.1}}"
@@ -91,22 +89,6 @@ def test_the_fence_of_a_pod_does_not_stop_the_address_in_its_group():
     world.fenced(world.leader.fence_orders.fence_pod(pod, reason("operator", user="me"), "me"))
     running = {entry.id for entry in world.cluster_state.state(node).resources if history.may_run(entry)}
     assert running & {"app", "vip"} == {"vip"}
-
-
-@pytest.mark.parametrize(
-    ("before", "view", "after"),
-    [
-        ("member", NodeView(left=True, executor=True), "kubelet"),
-        ("member", NodeView(executor=True), "kubelet"),
-        ("member", NodeView(executor=True, promised=True), "lost"),
-        ("member", NodeView(member=True, silent=True, executor=True), "lost"),
-        ("member", NodeView(member=True, executor=False), "member"),
-        ("kubelet", NodeView(left=True, executor=False), "lost"),
-        ("fenced", NodeView(executor=True), "fenced"),
-    ],
-)
-def test_the_executor_vouches_for_a_node_without_hamgrd(before, view, after):
-    assert judge(MembershipState(before), view, Limits()) == after
 
 
 def test_only_nodes_with_a_running_executor_are_chosen():

@@ -4,6 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from fixtures.signs import DescribedSamples
 from fixtures.supply import supply
 from fixtures.waiting import wait_until
 
@@ -16,7 +17,6 @@ from hamgr.fencing.fencer.topology import POWER_LEVEL, LevelConfig
 from hamgr.fencing.fences import Fences
 from hamgr.fencing.machine_facts import WatchedMachines
 from hamgr.fencing.machine_starts import MachineStarts
-from hamgr.kube.kubelets import Contact
 from hamgr.kube.objects import POD
 from hamgr.leader.takeover import explain_wait
 from hamgr.nodes.observations import NodeObservations
@@ -25,7 +25,7 @@ from hamgr.store.values import Entry, Snapshot
 MACHINE, LOST = "aws:eu-west-1:i-01", reason("node-lost", node="n1")
 BEGUN = new_record(Target("n1", machine=MACHINE), LOST, "n2", (LevelConfig("volume"), POWER_LEVEL))
 OWING = replace(BEGUN, id="owing", outcome=Outcome.SUCCEEDED, owes_start=True)
-SILENT = {"instance": "i-01", "deleted": False, "contact": Contact(False, 30), "lease_s": 30, "beat_s": 30}
+SILENT = {"instance": "i-01", "deleted": False, "contact": {"port_silent_s": 30}, "lease_s": 30, "beat_s": 30}
 SILENT |= {"member": False, "seen_s": 60, "stale_s": 0, "attachers": ()}
 
 
@@ -51,9 +51,7 @@ def watch(starts=None, **changes):
     observations = NodeObservations(
         Snapshot("members/", 1, {"members/n1": Entry({"node": "n1", "boot_id": "b"}, 1, 1)} if seen.member else {}),
         cache,
-        SimpleNamespace(age_s=lambda _: seen.lease_s),
-        kubelets=SimpleNamespace(look=lambda _: seen.contact),
-        notice=SimpleNamespace(lived_s_ago=lambda _: seen.beat_s),
+        DescribedSamples(float, lambda _: {"lease_s": seen.lease_s, "beat_s": seen.beat_s, **seen.contact}),
     )
     parts = SimpleNamespace(observations=observations, cluster_state=None, settings=ControllerSettings("n2"))
     return supply(WatchedMachines, parts, cache, starts or MachineStarts())
@@ -70,9 +68,9 @@ def test_the_machine_of_a_silent_node_may_be_stopped(seen):
 @pytest.mark.parametrize(
     ("seen", "why"),
     [
-        ({"contact": Contact(True)}, "kubelet answers"),
-        ({"contact": Contact(True), "deleted": True}, "kubelet answers"),
-        ({"contact": None}, "not been asked"),
+        ({"contact": {"port": "answers"}}, "kubelet answers"),
+        ({"contact": {"port": "answers"}, "deleted": True}, "kubelet answers"),
+        ({"contact": {}}, "not been asked"),
         ({"lease_s": 15}, "Lease"),
         ({"seen_s": 5}, "Lease"),
         ({"member": True}, "hamgrd"),

@@ -16,6 +16,7 @@ from hamgr.cluster.tree import Configured, primitives
 from hamgr.fencing.fencer.records import Target
 from hamgr.fencing.node_target import node_target
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.samples import SampleLog
 from hamgr.resources.fence_targets import PodTarget, claims, find_pod, patterns
 from hamgr.store.values import Change, Entry, Snapshot
 
@@ -168,7 +169,7 @@ def test_a_node_is_fenced_with_its_disks_and_by_what_it_promises_now() -> None:
     observations = NodeObservations(
         Snapshot("members/", 1, {"members/n1": Entry(member, 1, 1)}),
         None,
-        None,
+        SampleLog(),
         promises=Snapshot("promises/", 1, {"promises/n1": Entry(promise | {"boot_id": "boot-7"}, 1, 1)}),
     )
     disks, may_run = claims(CIB, SPECS), patterns(CIB, "n1", 0)
@@ -187,7 +188,7 @@ def test_a_node_is_fenced_with_its_disks_and_by_what_it_promises_now() -> None:
 
 def test_a_kubelets_report_of_an_earlier_boot_is_known_as_such() -> None:
     reported: Any = SimpleNamespace(get=lambda *_: {"status": {"nodeInfo": {"bootID": "boot-1"}}})
-    observations = NodeObservations(Snapshot("members/", 1, {}), reported, None)
+    observations = NodeObservations(Snapshot("members/", 1, {}), reported, SampleLog())
     for boot in ("boot-1", "boot-2"):
         observations.note([Change("members/n1", Entry({"node": "n1", "boot_id": boot, "id": boot}, 1, 1))])
     target = node_target("n1", (), (), (), observations)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from hamgr.kube.events import event_body
-from hamgr.kube.nodes import LeaseAges, boot_id, has_taint, internal_address, ready
-from hamgr.kube.objects import LEASE, NODE, POD
+from hamgr.kube.nodes import boot_id, has_taint, internal_address, ready
+from hamgr.kube.objects import NODE, POD
 from hamgr.kube.services import endpoints_among, is_ours_to_lead, selects
 
 
@@ -27,28 +27,6 @@ def test_what_a_node_says() -> None:
     assert (boot_id(node), internal_address(node)) == ("b", "10.0.0.1")
     assert has_taint(node, "a")
     assert not has_taint({}, "a")
-
-
-def lease(name: str, renewed: str, namespace: str = "kube-node-lease") -> dict[str, object]:
-    return {"metadata": {"name": name, "namespace": namespace}, "spec": {"renewTime": renewed}}
-
-
-def test_a_lease_ages_from_when_we_saw_it_change() -> None:
-    now = [1000.0]
-    ages = LeaseAges(clock=lambda: now[0])
-    assert ages.age_s("n1") is None
-    ages.observe(LEASE, "ADDED", lease("n1", "2001-01-01T00:00:00Z"), None)
-    now[0] += 7
-    assert ages.age_s("n1") == 7
-    ages.observe(LEASE, "MODIFIED", lease("n1", "2001-01-01T00:00:00Z"), None)  # something else changed
-    assert ages.age_s("n1") == 7
-    ages.observe(LEASE, "MODIFIED", lease("n1", "1999-01-01T00:00:00Z"), None)  # a clock set back is a sign of life
-    assert ages.age_s("n1") == 0
-    ages.observe(LEASE, "MODIFIED", lease("n2", "x", namespace="default"), None)
-    ages.observe(NODE, "MODIFIED", lease("n3", "x"), None)
-    assert (ages.age_s("n2"), ages.age_s("n3")) == (None, None)
-    ages.observe(LEASE, "DELETED", lease("n1", "x"), None)
-    assert ages.age_s("n1") is None
 
 
 def test_endpoints_of_one_service() -> None:

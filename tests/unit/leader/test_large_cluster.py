@@ -52,16 +52,16 @@ def test_a_round_reads_only_the_watched_nodes_that_have_changed(world):
 
 def test_only_a_watched_node_whose_lease_is_late_is_judged_closely(world):
     world.silent["w7"] = world.time
-    with spy_on(world.parts.observations, "of") as view:
+    with spy_on(world.parts.observations, "read_facts") as view:
         world.pass_time(12)
     assert {call.args[0] for call in view.call_args_list}.intersection(WATCHED) == {"w7"}
     assert world.parts.cluster_state.membership("w7") is MembershipState.LOST
 
 
 def test_the_kubelet_of_every_watched_node_is_dialed_in_turn(world):
-    with spy_on(world.parts.observations._kubelets, "get_to_know") as dial:
+    with spy_on(world.parts.probes, "visit") as dial:
         world.pass_time(8)
-    assert {name_of(call.args[0]) for call in dial.call_args_list} >= set(WATCHED)
+    assert {call.args[0] for call in dial.call_args_list} >= set(WATCHED)
 
 
 def test_the_status_calls_a_watched_node_online_and_not_in_standby(world):

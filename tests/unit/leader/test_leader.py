@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 from fixtures.leader_world import FILE, World
+from fixtures.signs import renew_lease
 
 from hamgr.api.bounds import find_last_service
+from hamgr.api.incident_signs import describe_samples
 from hamgr.cib import history
 from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.membership import MembershipState
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.fencing.fencer.records import Outcome, Target, new_record
 from hamgr.fencing.fencer.topology import LevelConfig
-from hamgr.kube.kubelets import Contact
-from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LEASE
+from hamgr.nodes.probes import LeaseSamples
 from hamgr.resources.fence_targets import PodTarget
 from hamgr.store.values import Change, Entry, Snapshot
 
@@ -342,8 +342,10 @@ def test_a_course_that_is_left_does_not_wait_for_the_first_answer_of_a_monitor()
 class Kubelet:
     """A node's kubelet, alive in this boot, whose Lease is renewed when a test says so."""
 
-    def __init__(self, world: World, node: str, *, boot_id: str = "", port: Contact | None = None) -> None:
-        self._ages = LeaseAges(clock=lambda: world.time)
+    def __init__(self, world: World, node: str, *, boot_id: str = "", port: dict[str, Any] | None = None) -> None:
+        samples = world.observations.samples
+        samples.describe = lambda _node: port or {}
+        self._leases = LeaseSamples(samples)
         self._node = node
         self._renewals = 0
         self.renew()
@@ -356,14 +358,13 @@ class Kubelet:
             changes=lambda _kind: object(),
         )
         self.seen_for_s = 1000.0
-        kubelets: Any = SimpleNamespace(look=lambda _node: port, get_to_know=lambda _node: None)
         observations = world.observations  # from now on with a Kubernetes
-        observations.__init__(NO_MEMBERS, cache, self._ages, lambda: world.time, kubelets=kubelets)  # type: ignore[misc]
+        observations.__init__(NO_MEMBERS, cache, samples)  # type: ignore[misc]
         for other in world.members:
             observations.note([Change(f"members/{other}", Entry(world.members[other], 1, 1))])
 
     @classmethod
-    def alone(cls, world: World, node: str, *, port: Contact | None = None) -> Kubelet:
+    def alone(cls, world: World, node: str, *, port: dict[str, Any] | None = None) -> Kubelet:
         """Of a node that is alive by it alone, its hamgrd having been stopped."""
         kubelet = cls(world, node, port=port)
         goodbye = Change(f"members/{node}", Entry(world.members[node] | {"leaving": True}, 2, 2))
@@ -374,11 +375,7 @@ class Kubelet:
 
     def renew(self) -> None:
         self._renewals += 1
-        lease = {
-            "metadata": {"name": self._node, "namespace": "kube-node-lease"},
-            "spec": {"renewTime": str(self._renewals)},
-        }
-        self._ages.observe(LEASE, "MODIFIED", lease, None)
+        renew_lease(self._leases, self._node, self._renewals)
 
 
 def test_a_node_that_was_switched_off_and_on_within_its_lease_is_not_fenced_for_the_end_of_that() -> None:
@@ -424,11 +421,25 @@ def test_the_last_sign_of_a_lost_node_proves_no_service_if_its_runtime_hangs(mon
     ready = {"type": "Ready", "status": status, "message": "" if is_proof else "container runtime is down"}
     lost = {"metadata": {"name": node}, "status": {"conditions": [ready]}}
     monkeypatch.setattr(world.observations, "node_object", lambda name: lost if name == node else None)
-    monkeypatch.setattr(world.observations, "last_sign", lambda _node: (1.0, "its heartbeat"))
+    world.observations.samples.describe = lambda _node: {"beat_s": 1.0}
     world.lose(node)
     world.advance()
     loss = world.parts.recorder.losses[node]
     assert (find_last_service(loss) is not None) is is_proof
+
+
+def test_the_incident_shows_the_samples_on_which_a_node_was_found_lost():
+    world, node = World.serving()
+    world.observations.samples.describe = lambda name: {"beat_s": 6.0, "reporters": ["n9"]} if name == node else {}
+    world.lose(node)
+    world.advance()
+    assert sorted(describe_samples(world.parts.recorder.losses[node])) == [
+        f"{node}: its hamgrd's lease: not renewed, from 0.5 s to 0.0 s before",
+        f"{node}: its hamgrd's port: silent, last 0.0 s before",
+        f"{node}: its heartbeats: received, last 6.0 s before",
+        f"{node}: its heartbeats: silent, from 6.0 s to 0.0 s before",
+        f"{node}: its heartbeats: silent, from 6.0 s to 0.0 s before (reported by n9)",
+    ]
 
 
 def test_a_fenced_node_that_was_let_in_again_without_a_restart_is_a_member() -> None:
@@ -472,7 +483,7 @@ def test_a_member_key_that_is_missing_in_a_view_that_is_not_whole_is_no_loss() -
 def test_a_lease_that_was_renewed_before_the_node_was_lost_is_no_sign_of_life() -> None:
     """Kubernetes calls a host that has just crashed well for most of a minute."""
     world, node = World.serving()
-    kubelet = Kubelet(world, node, port=Contact(answers=False))
+    kubelet = Kubelet(world, node, port={"port": "refuses"})
     world.join(node)
     world.advance()
     kubelet.renew()
@@ -546,7 +557,7 @@ def test_an_outage_of_the_api_server_is_not_held_against_kubelets() -> None:
 
 def test_a_database_that_answers_keeps_its_node_from_being_fenced_for_a_silent_kubelet() -> None:
     world, node = World.serving()
-    Kubelet.alone(world, node, port=Contact(False, 9.0))
+    Kubelet.alone(world, node, port={"port_silent_s": 9.0})
     assert world.executor.poked == []
     world.time += 13.0
     world.executor.heard[node] = 0.5
@@ -557,7 +568,7 @@ def test_a_database_that_answers_keeps_its_node_from_being_fenced_for_a_silent_k
     assert world.executor.poked == [node]
     assert world.cluster_state.membership(node) is MembershipState.KUBELET
     world.executor.heard[node] = 6.0
-    world.advance()
+    world.advance(5.0)
     assert world.cluster_state.membership(node) is MembershipState.LOST
 
 

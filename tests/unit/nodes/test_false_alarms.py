@@ -8,8 +8,7 @@ from __future__ import annotations
 import pytest
 from fixtures.heartbeats import TROUBLES, Members, Trouble
 
-from hamgr.nodes.heartbeat.hearing import INTERVAL_S
-from hamgr.nodes.heartbeat.notice import DEFAULT_SILENCE_S
+from hamgr.nodes.times import HEARTBEAT_S, UNHEARD_S
 
 
 @pytest.mark.parametrize("trouble", TROUBLES, ids=lambda trouble: trouble.name)
@@ -24,7 +23,7 @@ def test_a_member_that_is_gone_is_noticed_within_three_intervals_of_the_silence(
     members = Members(count, Trouble("none"))
     members.run(10)
     members.dead.add("n2")
-    members.run(DEFAULT_SILENCE_S + 3 * INTERVAL_S)
+    members.run(UNHEARD_S + 3 * HEARTBEAT_S)
     assert members.alarms
     assert {name for _, name in members.alarms} == {"n2"}
 
@@ -50,6 +49,6 @@ def test_a_member_that_receives_nothing_is_noticed_almost_as_soon_as_a_dead_one(
     members = Members(count, Trouble("none"))
     members.run(10)
     members.deaf.add("n2")
-    members.run(DEFAULT_SILENCE_S + 4 * INTERVAL_S)
+    members.run(UNHEARD_S + 4 * HEARTBEAT_S)
     assert {name for _, name in members.alarms} == {"n2"}
     assert members.leader_alarms == []

@@ -139,10 +139,10 @@ def test_status_why_and_previews_use_the_same_times(monkeypatch):
 
 
 @pytest.mark.parametrize(("silent_s", "left_s"), [(1.5, 4.5), (2, 4.5), (5, 1.5), (8, 0)])
-def test_an_election_does_not_add_to_the_wait(monkeypatch, silent_s, left_s):
+def test_an_election_does_not_add_to_the_wait(silent_s, left_s):
     world, node = serve("fencing: {wait: 4500ms}")
     heard_at = world.time - silent_s
-    monkeypatch.setattr(world.observations, "measure_silence_s", lambda _node: world.time - heard_at)
+    world.observations.samples.describe = lambda name: {"beat_s": world.time - heard_at} if name == node else {}
     assert time_until_fence(world, node) == pytest.approx(left_s)
 
 

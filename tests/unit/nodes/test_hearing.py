@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from hamgr.nodes.heartbeat.hearing import INTERVAL_S, SUSPECT_S, Hearing
+from hamgr.nodes.heartbeat.hearing import Hearing
 from hamgr.nodes.heartbeat.message import Heartbeat
+from hamgr.nodes.times import HEARTBEAT_S, SUSPECT_S
 
 
 def beat(node: str, sequence: int = 1, **changed: object) -> Heartbeat:
@@ -15,8 +16,8 @@ def beat(node: str, sequence: int = 1, **changed: object) -> Heartbeat:
 def listening(until: float, since: float = 0.0, hearing: Hearing | None = None) -> Hearing:
     """One that has read its socket at each interval."""
     hearing = hearing or Hearing("n1", "n1-id", "boot", 10, "n1:1")
-    for number in range(round((until - since) / INTERVAL_S) + 1):
-        hearing.listened(since + number * INTERVAL_S)
+    for number in range(round((until - since) / HEARTBEAT_S) + 1):
+        hearing.listened(since + number * HEARTBEAT_S)
     return hearing
 
 
@@ -92,9 +93,9 @@ def test_a_report_that_is_missing_old_or_of_a_shorter_silence_is_none() -> None:
     hearing.note(beat("n3", silent={"n4": 1.0}), 1.0)
     hearing.note(beat("n4", silent={"n4": 5.0}), 1.0)
     hearing.note(beat("n5"), 1.0)
-    assert hearing.reporters("n4", 1.5) == {"n2"}
+    assert [node for node, for_s in hearing.list_reports("n4").items() if for_s >= 1.5] == ["n2"]
     listening(2.25, 1.0, hearing)
-    assert hearing.reporters("n4", 1.5) == frozenset()
+    assert not any(hearing.list_reports("n4").values())
 
 
 def test_who_is_heard_is_kept_when_its_member_key_is_gone_and_forgotten_once_it_is_silent() -> None:
@@ -129,3 +130,26 @@ def test_a_member_that_hears_only_a_deaf_one_does_not_call_itself_deaf():
     hearing.note(beat("n2"), 2.0)
     hearing.note(beat("n2", 2, silent={"n2": 3.0}), 5.0)
     assert hearing.next_beat().silent == {}
+
+
+def test_many_that_have_left_a_while_ago_keep_nobody_from_reporting_a_crash() -> None:
+    hearing, now = Hearing("n1", "id", "boot", 1, "n1:1"), 100.0
+    for number in range(30):
+        hearing.note(Heartbeat(f"spot{number}", "id", "boot", 1, 1, "there:1"), now)
+    for beat in range(1, 61):
+        now += HEARTBEAT_S
+        for node in ("n2", "n3") if beat <= 52 else ("n3",):
+            hearing.note(Heartbeat(node, "id", "boot", 1, beat, "there:1"), now)
+        hearing.listened(now)
+        if beat == 40:  # the daemon reads the members again while a peer is silent
+            hearing.introduce([("n2", "there:1"), ("n3", "there:1")])
+    assert hearing.next_beat().silent == {"n2": 2.0}
+
+
+def test_the_daemon_of_a_rebooted_node_is_not_charged_with_the_silence_since_the_crash():
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    hearing.note(Heartbeat("n2", "crashed", "boot", 1, 1, "n2:1"), 100)
+    for now in range(100, 121):
+        hearing.listened(now)
+    assert hearing.measure_process_silence_s("n2", "crashed") == 20
+    assert hearing.measure_process_silence_s("n2", "rebooted") == 0

@@ -1,13 +1,17 @@
 """200 simulated members: traffic stays bounded, and the leader still notices a crash anywhere."""
 
 from collections import Counter
-from types import SimpleNamespace
 
 import pytest
+from fixtures.signs import AT_ONCE
 
 from hamgr.kube.kubelets import Heard
-from hamgr.nodes.heartbeat.hearing import INTERVAL_S, MAX_PEERS, Hearing, Ring
-from hamgr.nodes.heartbeat.notice import Notice
+from hamgr.nodes.heartbeat.hearing import MAX_PEERS, Hearing, Ring
+from hamgr.nodes.lookout import Lookout
+from hamgr.nodes.probes import Peers, Probes
+from hamgr.nodes.samples import SampleLog
+from hamgr.nodes.times import HEARTBEAT_S
+from hamgr.nodes.verdict import Limits
 
 NAMES = [f"n{number}" for number in range(200)]
 RING, LEADER = Ring(NAMES), "n0"
@@ -23,9 +27,10 @@ class Network:
         self.most_sent = self.most_received = 0
         self.members = {name: Hearing(name, "id", "boot", 1, name) for name in NAMES}
         self.introduce(NAMES)
-        pool = SimpleNamespace(submit=lambda ask, *what: ask(*what))
-        leader = self.members[LEADER]
-        self.notice = Notice(leader, lambda _: Heard.SILENCE, lambda _: False, clock=lambda: self.now, pool=pool)
+        self.leader = self.members[LEADER]
+        self.probes = Probes(LEADER, SampleLog(lambda: self.now), None, pool=AT_ONCE)
+        self.probes.peers = Peers(self.leader, lambda _: Heard.SILENCE, lambda _: False)
+        self.lookout = Lookout(self.leader, self.probes, None, Limits(), 0.0)
         self.run(0.5)
 
     def introduce(self, names):
@@ -33,8 +38,8 @@ class Network:
             self.members[name].introduce((each, each) for each in self.members)
 
     def run(self, seconds):
-        for _ in range(round(seconds / INTERVAL_S)):
-            self.now += INTERVAL_S
+        for _ in range(round(seconds / HEARTBEAT_S)):
+            self.now += HEARTBEAT_S
             received = Counter()
             for name, hearing in self.members.items():
                 beat, receivers = hearing.next_beat(), hearing.addresses(LEADER)
@@ -46,15 +51,17 @@ class Network:
             self.most_received = max(self.most_received, *received.values())
             for hearing in self.members.values():
                 hearing.listened(self.now)
-            self.notice.look()
-            self.lost |= {name for name in NAMES if self.notice.lost(name, NAMES[1:], kubelet_silent=True)}
+            self.probes.listen()
+            for name in self.leader.suspects():
+                self.lookout.ask_store(name)
+            self.lost |= set(filter(self.lookout.is_lost, self.leader.suspects()))
 
 
 def test_each_member_exchanges_sixteen_packets_a_round():
     network = Network()
     network.run(1)
     assert (network.most_sent, network.most_received, network.lost) == (16, 16, set())
-    assert all(map(network.notice.hears, NAMES[1:]))
+    assert {network.leader.silent_s(name) for name in NAMES[1:]} == {0}
 
 
 @pytest.mark.parametrize("node", [NEAR, FAR])
@@ -63,7 +70,7 @@ def test_a_crash_is_noticed_in_two_seconds_and_the_ring_closes(node):
     del network.members[node]
     network.run(2)
     assert network.lost == {node}
-    assert network.notice.heard_since(node, "id", network.now) is False
+    assert network.leader.was_heard_since(node, "id", network.now) is False
     assert network.most_sent <= MAX_PEERS + 1
     assert network.most_received <= 2 * MAX_PEERS
     network.introduce(RING.find_peers(node))
@@ -75,7 +82,7 @@ def test_a_minority_of_peers_cannot_declare_a_member_lost():
     network = Network()
     network.cut = {(FAR, peer) for peer in sorted(RING.find_peers(FAR))[:7]}
     network.run(3)
-    assert network.notice.suspects(FAR)
+    assert network.leader.is_suspect(FAR)
     assert not network.lost
 
 

@@ -1,6 +1,7 @@
 """Which word on self-fencing a leader goes by: the node's own, of the boot that is meant, and nothing else."""
 
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.samples import SampleLog
 from hamgr.store.membership import Promise
 from hamgr.store.values import Change, Entry, Snapshot
 
@@ -27,7 +28,7 @@ class Nodes:
 
 
 def observations(cache=None, **words):
-    return NodeObservations(snapshot("members/"), cache, None, lambda: 100.0, snapshot("promises/", **words))
+    return NodeObservations(snapshot("members/"), cache, SampleLog(lambda: 100.0), snapshot("promises/", **words))
 
 
 def test_a_promise_counts_when_the_member_is_gone():

@@ -260,7 +260,8 @@ def test_a_late_lease_is_reported_if_the_node_has_no_hamgrd_and_a_protected_pod(
     world.add_node("bare")
     world.add_pod("shop", 2, node, READY)
     world.pass_time()
-    world.silent["bare"] = world.time - 12
+    world.silent["bare"] = world.time - 10.75
+    world.advance(0)
     texts = [each.text for each in world.leader.node_monitor.list_findings()]
     assert texts == ["no hamgrd runs on bare, and its kubelet is late in renewing its Lease"] * is_reported
 

@@ -73,10 +73,10 @@ def test_a_backup_job_on_a_protected_claim_does_not_erase_that_the_server_has_an
 
 
 def test_the_old_address_of_a_replaced_hamgrd_does_not_prove_a_dead_pod_network(world):
-    world.parts.observations.is_heard_by_peers = lambda _: True
+    world.parts.observations.is_heard_by_peers = lambda *_: True
     world.unreachable = {"hamgrd-n3"}
     world.pass_time(4)
-    world.hamgrd_suffix, world.parts.observations.is_heard_by_peers = "-next", lambda _: False
+    world.hamgrd_suffix, world.parts.observations.is_heard_by_peers = "-next", lambda *_: False
     world.pass_time(2)
     assert (world.sightings.pod_networks, world.read_bar()) == ({"n3": True}, {})
 

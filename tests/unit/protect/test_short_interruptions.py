@@ -1,7 +1,5 @@
 """A node that is cut off for a few seconds keeps its protected database."""
 
-from types import SimpleNamespace
-
 import pytest
 from fixtures.protected_world import DRIVER, READY, ProtectedWorld, make_volume
 
@@ -10,7 +8,6 @@ from hamgr.api.incident import text_of
 from hamgr.api.incidents import incidents
 from hamgr.api.workload_outages import list_workload_outages
 from hamgr.kube.cache import _trimmed
-from hamgr.kube.kubelets import Contact
 from hamgr.kube.nodes import CLOUD_SHUTDOWN, OUT_OF_SERVICE
 from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT
 
@@ -21,25 +18,19 @@ class CutWorld(ProtectedWorld):
     """The database is on n3. Every leader has listened to the heartbeats, as every daemon does."""
 
     def __init__(self, text="", storage_ms=5000):
-        self.is_heard = False
+        self.is_heard, self.differences = False, {}
         super().__init__(text)
         self.protect("db", "n3")
         if storage_ms:
             self.cluster_state.set_storage_samples({DRIVER: {"attach": (storage_ms,), "detach": (storage_ms,)}})
         self.pass_time()
 
-    def observe_nodes(self, members):
-        def measure_s(node):
-            return self.time - self.silent.get(node, self.time)
-
-        observations = super().observe_nodes(members)
-        observations.measure_silence_s = lambda node: 0.0 if self.is_heard else measure_s(node)
-        observations.sends_heartbeats = lambda node: self.is_heard or node not in self.silent
-        observations._kubelets = SimpleNamespace(
-            look=lambda obj: Contact(not (s := measure_s(obj["metadata"]["name"])), s or None),
-            get_to_know=lambda _: None,
-        )
-        return observations
+    def describe_node(self, node):
+        if node not in self.silent:
+            return {"lease_s": 1, "port": "answers", "beat_s": 0}
+        silent_s = self.time - self.silent[node]
+        beat_s = 0 if self.is_heard else silent_s
+        return {"lease_s": 1 + silent_s, "port_silent_s": silent_s, "beat_s": beat_s} | self.differences
 
     def cut(self, seconds, elected_after_s=None):
         """Return after how long a fence has begun, or None. elected_after_s: the leader was on n3 too."""
@@ -114,19 +105,29 @@ def test_the_wait_ends_when_the_node_object_is_deleted():
     assert world.fences
 
 
-def test_heartbeats_that_return_at_the_last_moment_give_the_node_two_seconds_to_rejoin():
+def test_heartbeats_that_return_at_the_last_moment_keep_the_node_without_its_lease():
     world = CutWorld()
     world.cut(9.75)
     world.is_heard = True
-    world.advance(2)
+    world.pass_time(20)
     assert not world.fences
-    world.advance(STEP_S)
-    assert world.fences
+
+
+def test_a_greeting_keeps_the_disk_and_is_reported_and_the_wait_counts_from_the_last_one():
+    world = CutWorld()
+    world.differences = {"greeted_s": 0.5}
+    assert world.cut(30) is None
+    assert [each.code for each in world.leader.node_monitor.list_findings()] == ["node-silent"]
+    greeted_at = world.time
+    while not world.fences:
+        world.differences = {"greeted_s": world.time + STEP_S - greeted_at}
+        world.advance(STEP_S)
+    assert world.time - greeted_at == pytest.approx(10)
 
 
 def test_the_silence_of_a_kubelet_counts_where_there_are_no_heartbeats():
     world = CutWorld()
-    world.observations.measure_silence_s = lambda _node: 0.0
+    world.differences = {"beat_s": None}
     world.silent["n3"] = world.time - 5
     world.lose("n3")
     world.advance(0)
@@ -135,7 +136,7 @@ def test_the_silence_of_a_kubelet_counts_where_there_are_no_heartbeats():
 
 def test_a_kubelet_that_has_stopped_earlier_does_not_shorten_the_wait():
     world = CutWorld()
-    world.observations.measure_kubelet_silence_s = lambda _node: 20.0
+    world.differences = {"lease_s": 30, "port_silent_s": 5}
     assert world.cut(60) == pytest.approx(10)
 
 

@@ -5,35 +5,26 @@ from types import SimpleNamespace
 
 import pytest
 from fixtures.sick_world import DB, SickWorld
+from fixtures.signs import DescribedSamples, renew_lease
 
 from hamgr.api.codes import UNCHECKED
 from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.render.status import render_oneline
-from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LEASE
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.probes import LeaseSamples
 from hamgr.store.values import Snapshot
-
-
-def renew(leases, node, at):
-    lease = {"metadata": {"name": node, "namespace": "kube-node-lease"}, "spec": {"renewTime": at}}
-    leases.observe(LEASE, "MODIFIED", lease, None)
 
 
 @pytest.mark.parametrize("sign", ["", "renewal", "kubelet", "heartbeat"])
 def test_the_first_sight_of_a_lease_is_no_sign_of_life(sign):
-    leases = LeaseAges()
-    renew(leases, "n3", "before the start")
+    seen = {"kubelet": {"port": "answers"}, "heartbeat": {"beat_s": 0.1}}.get(sign, {})
+    samples = DescribedSamples(float, lambda _node: seen)
+    leases = LeaseSamples(samples)
+    renew_lease(leases, "n3", "before the start")
     if sign == "renewal":
-        renew(leases, "n3", "now")
-    observations = NodeObservations(
-        Snapshot("", 1, {}),
-        SimpleNamespace(seen_for_s=lambda _kind: 2.0),
-        leases,
-        kubelets=SimpleNamespace(has_answered=lambda _node: sign == "kubelet"),
-        notice=SimpleNamespace(lived_s_ago=lambda _node: 0.1 if sign == "heartbeat" else None),
-    )
+        renew_lease(leases, "n3", "now")
+    observations = NodeObservations(Snapshot("", 1, {}), SimpleNamespace(seen_for_s=lambda _kind: 2.0), samples)
     assert observations.list_never_heard(["n3", "virtual"]) == (set() if sign else {"n3"})
 
 
