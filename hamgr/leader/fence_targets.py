@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from hamgr.cluster.cluster import Cluster
-from hamgr.cluster.membership import UP
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.records import Protected, Target
 from hamgr.fencing.node_target import node_target
+from hamgr.nodes.node_life import can_stop_pods
 from hamgr.nodes.observations import NodeObservations
 from hamgr.resources.fence_targets import PodTarget, claims, patterns, planned_claims
 from hamgr.resources.released import released_together
@@ -58,7 +58,7 @@ class FenceTargets:
             claims=claims(cib, agents, together),
             planned=planned_claims(cib, agents, together),
             patterns=patterns(cib, pod.node, int(self._now()), together),
-            alive=self._cluster_state.membership(pod.node) in UP,
+            alive=can_stop_pods(self._cluster_state, self._observations, pod.node),
         )
 
     def _node(self, node: str) -> Target:

@@ -39,3 +39,8 @@ def read_node_life(
     if state is MembershipState.LOST:
         return NodeLife.LOST
     return NodeLife.RETURNING if is_alive and is_alive(node) else NodeLife.FENCED
+
+
+def can_stop_pods(cluster_state: ClusterState, observations: NodeObservations, node: str) -> bool:
+    """Return whether a fence should first ask the node's kubelet. It need not where only a server answers."""
+    return cluster_state.membership(node) in membership.UP and not observations.get_verdict(node).held_by

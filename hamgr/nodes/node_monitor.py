@@ -186,6 +186,8 @@ class NodeMonitor:
                 return f"the leader on {node} reaches no other hamgrd, so clients may not reach {node} either"
             return f"the hamgrd of {node} still has its lease, but does not answer the leader"
         if membership is MembershipState.KUBELET:
+            if self._observations.get_verdict(node).late_s and self._observations.sends_heartbeats(node):
+                return f"node {node} has lost the control plane, but its hamgrd still answers"
             if node in self._cluster_state.unconfirmed.names:
                 return f"the hamgrd of {node} is gone, and its kubelet has neither answered nor renewed its Lease since"
             is_late = self._observations.get_verdict(node).late_s > PAUSE_S  # a busy kubelet renews a little late

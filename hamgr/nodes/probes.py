@@ -135,7 +135,7 @@ class Probes:
             if self._is_due(node, Channel.HAMGRD_PORT, REDIAL_S):
                 self._begin(node, Channel.HAMGRD_PORT, partial(self.peers.ask, hearing.address_of(node)))
         for node in sorted(unheard | hearing.list_missed_by_others()):
-            self.suspect(node)
+            self.suspect(node, in_background=True)
         hearing.tell_greetings(self._list_own_greetings())
         if unheard:
             self.on_news()
@@ -159,14 +159,23 @@ class Probes:
         }
         return dict(sorted(found.items(), key=lambda item: -item[1])[:MAX_GREETINGS])
 
-    def suspect(self, node: str) -> None:
-        """Keep dialing the node's kubelet, and its servers while that does not answer. Call this in each round."""
+    def suspect(self, node: str, *, in_background: bool = False) -> None:
+        """Keep dialing the node's kubelet, and its servers while that does not answer. Call this in each round.
+
+        in_background: the caller must not wait while the servers are listed, which is slow among many workloads.
+        """
         if self._cache is None or (obj := self._cache.get(NODE, node) or recall_deleted(self._cache, node)) is None:
             return
-        if self._clock() >= self._servers_due_at.get(node, -inf) and self._may_hold(node):
-            self._dial_servers(node)
         if self._is_due(node, Channel.KUBELET_PORT, REDIAL_S):
             self._dial_kubelet(obj)
+        if self._clock() < self._servers_due_at.get(node, -inf) or not self._may_hold(node):
+            return
+        self._servers_due_at[node] = self._clock() + DIAL_S
+        if in_background:
+            with suppress(RuntimeError):  # closed meanwhile
+                self._server_pool.submit(self._dial_servers, node)
+        else:
+            self._dial_servers(node)
 
     def visit(self, node: str) -> None:
         """Dial a healthy node's kubelet once in a while, so that a later silence means something."""
@@ -213,13 +222,13 @@ class Probes:
         """Whether a greeting could matter. Each one is a denied login in the server's log."""
         assert self._cache is not None
         signs = self.read(node)
-        is_vouched_for = signs.port.answers or (signs.is_port_closed and (signs.lease_age_s or inf) <= LATE_S)
+        is_punctual = signs.lease_age_s is not None and signs.lease_age_s <= LATE_S
+        is_vouched_for = signs.port.answers or (signs.is_port_closed and is_punctual)
         return node != self._own_node and not is_vouched_for and bool(ready(self._cache.get(NODE, node) or {}))
 
     def _dial_servers(self, node: str) -> None:
         """One greeting is enough, so stay with a server that greets. Otherwise try them all in turn."""
         signs = self.read(node)
-        self._servers_due_at[node] = signs.now + DIAL_S
         servers = self._list_servers(node)
         greeting = signs.greeting if signs.greets else None
         chosen = [each for each in servers if greeting and each.pod == greeting.pod]

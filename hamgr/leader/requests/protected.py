@@ -15,6 +15,7 @@ from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.leader.requests.refusal import Refusal
+from hamgr.nodes.node_life import can_stop_pods
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.protection import Protection
 from hamgr.protect.workloads.workload import Placement
@@ -52,16 +53,19 @@ def find_protected_target(
     )
     if len({each.namespace for each in found}) > 1:
         raise Refusal(f"several namespaces have a protected pod {name}: write NAMESPACE/{name}", Exit.USAGE)
-    return _make_target(cluster_state, protection, found[0]) if found else None
+    return _make_target(cluster_state, observations, protection, found[0]) if found else None
 
 
-def _make_target(cluster_state: ClusterState, protection: Protection, placement: Placement) -> Target:
+def _make_target(
+    cluster_state: ClusterState, observations: NodeObservations, protection: Protection, placement: Placement
+) -> Target:
     judge, node = protection.permission.make_judge(), placement.node
     if (protected := judge.describe(placement)) is None:
         raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
     if why := protected.contested or protected.unsynced:
         raise Refusal(f"cannot fence {placement.name}: {why}", Exit.ERROR)
-    can_stop = cluster_state.membership(node) in UP and all(map(protection.failovers.can_kubelet_stop, placement.users))
+    is_responsive = can_stop_pods(cluster_state, observations, node)
+    can_stop = is_responsive and all(map(protection.failovers.can_kubelet_stop, placement.users))
     return replace(protection.permission.make_target(placement, protected), alive=can_stop, ordered=True)
 
 

@@ -182,7 +182,7 @@ def test_servers_are_dialed_once_a_second_while_the_kubelet_fails_on_a_ready_nod
     daemon.servers = [Server("default/db", "db", 3306)]
     for _ in range(8):
         daemon.suspect(0.5)
-    assert daemon.dialed.count("db") == 1  # before the kubelet's first answer
+    assert daemon.dialed.count("db") == 0
     daemon.kubelet = Heard.SILENCE
     for _ in range(9):
         signs = daemon.suspect(0.5)

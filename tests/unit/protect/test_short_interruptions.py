@@ -125,6 +125,14 @@ def test_a_greeting_keeps_the_disk_and_is_reported_and_the_wait_counts_from_the_
     assert world.time - greeted_at == pytest.approx(10)
 
 
+def test_a_greeting_does_not_make_an_ordered_fence_wait_for_the_stalled_kubelet():
+    world = CutWorld()
+    assert world.find_fence_target("db-1").alive
+    world.differences = {"greeted_s": 0.5}
+    world.cut(20)
+    assert not world.find_fence_target("db-1").alive
+
+
 def test_the_silence_of_a_kubelet_counts_where_there_are_no_heartbeats():
     world = CutWorld()
     world.differences = {"beat_s": None}
