@@ -21,7 +21,7 @@ from hamgr_sandbox.chart_etcd import ChartEtcd
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED, example_objects, read_example
+from hamgr_sandbox.examples import FAST_PAIR, REPLICATED, example_objects, read_example
 from hamgr_sandbox.layout import CLUSTER_NAME, REAL, Options
 from hamgr_sandbox.real.registry import LIMIT_FILE
 from hamgr_sandbox.real.tools import run_client
@@ -190,7 +190,9 @@ class CloudCluster(DemoCluster):
             apply_objects(self.sandbox, make_deployment(system))
         if "pair" in new:
             apply_objects(self.sandbox, (each for _, each in example_objects(REPLICATED.objects)))
-            run_plugin(self.sandbox, "apply", "-f", str(EXAMPLES / REPLICATED.cluster_file))
+            file = self.sandbox.layout.root / "pair.yaml"
+            file.write_text(FAST_PAIR.read_cluster_file())
+            run_plugin(self.sandbox, "apply", "-f", str(file))
         if "adopted" in new:
             wait_for(lambda: self.find_host("adopted"), "the database to start")
             run_plugin(self.sandbox, "adopt", "deployment/adopted", "--yes")

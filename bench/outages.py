@@ -22,7 +22,7 @@ from hamgr_sandbox.demo.display import Display, outage_of
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.result import Result
 from hamgr_sandbox.demo.scenario import play, prepare
-from hamgr_sandbox.examples import REPLICATED, REPLICATED_THREE, SINGLE, Application
+from hamgr_sandbox.examples import FAST_PAIR, FAST_THREE, SINGLE, Application
 from hamgr_sandbox.layout import BACK_ENDS, STAND_IN
 from hamgr_sandbox.plane import API_SERVER
 from rich.console import Console
@@ -180,15 +180,15 @@ CASES = {
     "first-crash": Case(_kill, before=_renew_pod),
     "second-crash": Case(_kill, before=_kill_and_await, rest_s=_CRASH_LOOP_S),
     "host": Case(_crash, _start, at_rest=True),
-    "host-of-master": Case(_crash, _start, application=REPLICATED, at_rest=True),
-    "master-drained": Case(_drain, lambda stage, node: stage.order("unstandby", node), application=REPLICATED),
-    "master-deleted": Case(_delete, application=REPLICATED),
+    "host-of-master": Case(_crash, _start, application=FAST_PAIR, at_rest=True),
+    "master-drained": Case(_drain, lambda stage, node: stage.order("unstandby", node), application=FAST_PAIR),
+    "master-deleted": Case(_delete, application=FAST_PAIR),
     "host-with-leader": Case(_crash_with_leader, _start, _move_to_leader),
     "host-with-etcd": Case(_crash_with_etcd, _start, etcd_members=3, at_rest=True),
     "api-away": Case(_api_away),
     "host-without-api": Case(_crash_without_api, _start, at_rest=True),
-    "reseed-pair": Case(_reseed, _compare, _fill, REPLICATED),
-    "reseed-three": Case(_reseed, _compare, _fill, REPLICATED_THREE),
+    "reseed-pair": Case(_reseed, _compare, _fill, FAST_PAIR),
+    "reseed-three": Case(_reseed, _compare, _fill, FAST_THREE),
 }
 
 

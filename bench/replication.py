@@ -22,7 +22,7 @@ import pymysql
 from hamgr_sandbox.demo.cluster import DemoCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 
 from hamgr.kube.objects import POD, PVC
 from hamgr.kube.pods import address_of, is_ready, node_of
@@ -131,7 +131,7 @@ def measure_throughput(stage: DemoCluster, rounds: int, seconds: int) -> float:
         subprocess.check_output(target.sysbench("prepare"))
         target.catch_up()
     rate = compare(targets, rounds, seconds)["stock pair"]
-    example, synced = EXAMPLES / REPLICATED.cluster_file, stage.sandbox.layout.root / "synced.yaml"
+    example, synced = stage.write_cluster_file(), stage.sandbox.layout.root / "synced.yaml"
     synced.write_text(example.read_text().replace("sync_relay_log: false", "sync_relay_log: true"))
     stage.order("apply", "--yes", "-f", str(synced))
     pair = targets["hamgr"]
@@ -216,7 +216,7 @@ def main() -> None:
     options = parser.parse_args()
     if not shutil.which("sysbench"):
         sys.exit("sysbench is not installed: `make bench-replication` installs it")
-    stage = DemoCluster(options.dir.resolve(), REPLICATED)
+    stage = DemoCluster(options.dir.resolve(), FAST_PAIR)
     try:
         stage.up(lambda _text: None)
         prepare(stage)

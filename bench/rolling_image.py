@@ -20,7 +20,7 @@ from typing import Any
 from hamgr_sandbox.demo.cluster import DemoCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED_THREE
+from hamgr_sandbox.examples import FAST_THREE
 
 _WORKLOAD = "/apis/apps/v1/namespaces/default/statefulsets/mariadb"
 _SET = "mariadb-set"
@@ -33,7 +33,7 @@ def main() -> None:
     parser.add_argument("runs", type=int, nargs="?", default=5)
     parser.add_argument("--dir", type=Path, default=Path("build/rolling-image"))
     options = parser.parse_args()
-    stage = DemoCluster(options.dir.resolve(), REPLICATED_THREE)
+    stage = DemoCluster(options.dir.resolve(), FAST_THREE)
     waits = []
     try:
         stage.up(lambda _text: None)

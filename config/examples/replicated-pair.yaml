@@ -1,6 +1,5 @@
 # Primary and replica: two MariaDB servers with a disk each. The Kubernetes objects are in mariadb-replicated.yaml.
-# When the primary's node is lost, a replica that has every acknowledged row takes over, or the primary's disk is brought
-# up elsewhere: whichever loses nothing.
+# When the primary's node is lost, its disk moves to another node, so that no commit is lost.
 cluster: sandbox
 nodes: [n1, n2, n3]
 
@@ -17,7 +16,8 @@ resources:
           params:
             template_from: statefulset/mariadb     # scaled to 0: hamgr runs its pods
             replica_secret: mariadb-replica
-            promote_after: replication-proof       # do not wait for the old primary's disk to detach
+            # failover: replica                    # faster, and survives a zone, but can lose a cancelled commit
+            promote_after: replication-proof       # with `failover: replica`: do not wait for the disk to detach
             sync_relay_log: false                  # full write throughput; see docs/modes/replication-safety.md
   - {id: writes, agent: service, params: {service: mariadb-rw, resource: mariadb}}
   - {id: reads, agent: service, params: {service: mariadb-ro, resource: mariadb, role: unpromoted}}

@@ -17,7 +17,8 @@ resources:
           params:
             template_from: statefulset/mariadb     # scaled to 0: hamgr runs its pods
             replica_secret: mariadb-replica
-            promote_after: replication-proof       # do not wait for the old primary's disk to detach
+            # failover: replica                    # faster, and survives a zone, but can lose a cancelled commit
+            promote_after: replication-proof       # with `failover: replica`: do not wait for the disk to detach
             sync_relay_log: false                  # full write throughput; see docs/modes/replication-safety.md
   - {id: writes, agent: service, params: {service: mariadb-rw, resource: mariadb}}
   - {id: reads, agent: service, params: {service: mariadb-ro, resource: mariadb, role: unpromoted}}

@@ -33,13 +33,16 @@ _COST = """\
 What a pair costs:
   * Each commit waits for the replica and a synced binary log, so write throughput can fall to a third
     (docs/reference/performance.md).
-  * A commit that is cancelled with KILL in about the first half second of a cut-off can get OK and be lost
-    (docs/modes/replication-safety.md).
   * The replica does not sync its relay log (sync_relay_log: false). If both servers crash, the pair waits for the
     primary's disk.
   * A second disk and a second server. All tables must be InnoDB. Other files on the claim are not copied.
   * The server gets the database hamgr, for a write probe, and an account for the replica.
 Expected downtime: one restart. The replica is copied while the primary serves."""
+
+_FAILOVERS = {
+    "disk": "loses no commit, but waits for the primary's disk to move, so it needs a second node in that zone.",
+    "replica": "takes about 3 s and survives a zone, but can lose a commit that was cancelled with KILL.",
+}
 
 _RETURN = """\
 hamgr takes this pair back. A primary that serves is not restarted. If none does, both disks are compared before one
@@ -56,12 +59,15 @@ def _describe(replication: replicating.Replication, workload: Workload) -> str:
     changes = difference(replication.before.text, replication.after.text, "cluster file", "with the pair")
     if replication.is_return:
         return f"{changes}\n\n{created}{_RETURN}"
-    return f"{changes}\n\n{created}{preview_patches(phases)}\n\n{_explain_cost(workload)}"
+    return f"{changes}\n\n{created}{preview_patches(phases)}\n\n{_explain_cost(workload, replication.failover)}"
 
 
-def _explain_cost(workload: Workload) -> str:
+def _explain_cost(workload: Workload, failover: str) -> str:
     by_pod = f"Clients must use a Service's name: the host name {workload.name}-0 follows no failover.\n"
-    return f"{_COST}\n{by_pod if workload.kind is STATEFUL_SET else ''}"
+    trade = "".join(
+        f"--failover {name}{' (chosen)' if name == failover else ''} {text}\n" for name, text in _FAILOVERS.items()
+    )
+    return f"{_COST}\n{trade}{by_pod if workload.kind is STATEFUL_SET else ''}"
 
 
 def _summarize(replication: replicating.Replication, status: StatusDoc, workload: Workload) -> Iterator[str]:
@@ -87,6 +93,11 @@ def _check(replication: replicating.Replication, *, only_prints: bool) -> None:
 @click.argument("workload", metavar="KIND/NAME")
 @click.option("--zone", default="", help="The replica's zone.  [default: any other than the primary's]")
 @click.option("--same-zone", is_flag=True, help="Accept a replica in the primary's zone if no other fits.")
+@click.option(
+    "--failover",
+    type=click.Choice(list(_FAILOVERS)),
+    help="What a failover waits for. replica is faster, but can lose a cancelled commit.  [default: disk]",
+)
 @click.option("--anyway", is_flag=True, help="Accept that the loss of one zone would stop hamgr.")
 @click.option("--helm", is_flag=True, help="Change a workload that Helm manages. Upgrades then need `post-render`.")
 @handover_options
@@ -99,6 +110,7 @@ def replicate(
     zone: str,
     same_zone: bool,
     anyway: bool,
+    failover: str | None = None,
     helm: bool = False,
     namespace: str,
     yes: bool,
@@ -111,13 +123,13 @@ def replicate(
     """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         found, tool = handover.workload, find_manager(handover.workload.obj)
-        replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway))
+        replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway, failover))
         changes_workload = not (replication.is_return and is_adopted(found.obj))
         only_prints = dry_run or bool(tool and changes_workload and not (helm and tool == "Helm"))
         _check(replication, only_prints=only_prints)
         rehearse_phases(replication.list_phases(), handover, leader, only_prints=only_prints)
         if only_prints:
-            click.echo(_explain_cost(found), err=True)
+            click.echo(_explain_cost(found, replication.failover), err=True)
             click.echo(render_steps(replication.list_phases()), nl=False)
             if dry_run:
                 return Exit.OK

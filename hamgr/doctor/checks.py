@@ -9,10 +9,11 @@ from typing import Generic, NamedTuple, TypeVar
 from hamgr.api.codes import COMMITS_UNSYNCED, DATA_AT_RISK, LOSS_NOT_ACCEPTED, SYNC_UNSEEN, YES, look_up
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
+from hamgr.cib.instances import base_of
 from hamgr.cluster.footprint import holds_disk
 from hamgr.cluster.pod_specs import claims_used
 from hamgr.cluster.profile_choice import ETCD, LIGHT
-from hamgr.cluster.tree import primitives
+from hamgr.cluster.tree import primitives, values_of
 from hamgr.doctor import casualties, fencing, light, needs, protected, services, zones
 from hamgr.doctor.disks import check_protected_disks, check_replica_sizes
 from hamgr.doctor.facts import DaemonFacts, Facts
@@ -119,10 +120,23 @@ def check_nodes(facts: Facts) -> Iterator[Finding]:
             found = replace(found, refusals={**dict.fromkeys(unused, _OUTSIDE), **found.refusals})
         if not node and subject.needs_node and len(found.fitting) == 1:
             node, found = found.fitting[0], replace(found, fitting=())
-        yield from report_destinations(subject.id, node, found)
+        yield from (_offer_replica_failover(facts, each) for each in report_destinations(subject.id, node, found))
         if found.fitting and is_last_resort:
             text = f"{subject.id} can fail over only to a node with a cordon or taint, which hamgr would ignore"
             yield Finding("last-resort-node", text, resource=subject.id)
+
+
+def _offer_replica_failover(facts: Facts, finding: Finding) -> Finding:
+    """Add the second remedy for a primary whose disk has nowhere to go."""
+    if finding.resource not in facts.primaries:
+        return finding
+    if values_of(facts.configured.primitives[finding.resource]).get("failover") == "replica":
+        return finding
+    text = (
+        f"{finding.text}. Or fail over without the disk, which can lose a commit that was cancelled with KILL: "
+        f"`hamgr set {base_of(finding.resource)} param.failover=replica`"
+    )
+    return replace(finding, text=text)
 
 
 F_contra = TypeVar("F_contra", bound=DaemonFacts, contravariant=True)

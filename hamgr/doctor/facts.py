@@ -83,7 +83,7 @@ class DaemonFacts:
 class Facts(DaemonFacts):
     """Adds the cluster file, and what Kubernetes reports.
 
-    workloads: those that lend their templates. alone: primaries from which no replica could take over.
+    workloads: those that lend their templates. alone: primaries whose failover needs their disks.
     """
 
     file: ClusterFile

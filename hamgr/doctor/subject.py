@@ -92,7 +92,7 @@ def _list_hosts(workload: Workload) -> set[str]:
 def describe_resources(
     judge: Fenceability, file: ClusterFile, configured: Configured, lent: Mapping[Source, Obj], alone: Collection[str]
 ) -> Iterator[Subject]:
-    """lent: the workloads that lend their templates. alone: primaries from which no replica could take over."""
+    """lent: the workloads that lend their templates. alone: primaries whose failover needs their disks."""
     cache = judge.cache
     for name, primitive in configured.primitives.items():
         if not (held := holdings_of(primitive)).has_pod:

@@ -25,6 +25,7 @@ class _Effect(NamedTuple):
 
     text: str
     remedy: str = ""
+    code: str = "zone-stops-writes"
 
 
 class _Zone:
@@ -84,10 +85,11 @@ class _Zone:
             return _Effect(self.judge_move([primary]) or "it stays down, because no replica runs in another zone")
         if self.stops_hamgr:
             return _Effect(f"writes stop, because {self.stops_hamgr}", _THREE_ZONES)
-        if values.get("failover") == "disk":
-            return _Effect("writes stop, because only the primary's disk may replace it", "Set `failover: replica`")
+        if values.get("failover") != "replica":
+            remedy = "Set `failover: replica` if you accept that a commit which was cancelled with KILL can be lost"
+            return _Effect("writes stop, because a failover needs the primary's disk", remedy, "zone-holds-disk")
         if primary.id in self._facts.alone:
-            return _Effect("writes stop, because no replica has caught up yet")
+            return _Effect("writes stop, because no replica could take over yet")
         if lost or not promotes_on_proof(primitive):
             remedy = "Run one instance in each zone" if lost else "Set `promote_after: replication-proof`"
             return _Effect("writes stop until its nodes are fenced, and a lost zone may detach no disk", remedy)
@@ -122,7 +124,7 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
         for zone in used if len(used) > 1 else ():
             if (effect := zone.judge_set(primary, replicas)).remedy:
                 text = f"{clone} does not survive the loss of zone {zone.name}: {effect.text}. {effect.remedy}"
-                yield Finding("zone-stops-writes", text, resource=clone)
+                yield Finding(effect.code, text, resource=clone)
 
 
 def _report_loss(facts: Facts, zone: _Zone) -> Finding:

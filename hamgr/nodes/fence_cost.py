@@ -7,7 +7,8 @@ from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.durations import parse_ms
-from hamgr.cib.model import NodeState
+from hamgr.cib.model import NodeState, ResourceHistory
+from hamgr.cib.primaries import fails_over_by_disk
 from hamgr.cib.roles import PROMOTED, role_of
 from hamgr.cluster.storage_times import DiskTimes
 from hamgr.clusterfile.fencing import Fencing
@@ -46,12 +47,19 @@ def compute_wait_s(fencing: Fencing, move_ms: int) -> float:
 def choose_patience(
     fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes], protected: Collection[DiskTimes] = ()
 ) -> Patience:
-    """A promotion never waits, and the resource that moves fastest sets the pace."""
+    """A promotion that needs no disk never waits, and the resource that moves fastest sets the pace."""
     active = [entry for entry in state.resources if history.is_active(entry)]
-    if any(role_of(entry) == PROMOTED for entry in active):
+    promoted = [entry for entry in active if role_of(entry) == PROMOTED]
+    moving_groups = {_name_group(entry) for entry in promoted if fails_over_by_disk(entry.id, state.attributes)}
+    if any(_name_group(entry) not in moving_groups for entry in promoted):
         return Patience()
     moving = (*(disks[entry.id] for entry in active if entry.id in disks), *protected)
     return _compute_patience(fencing, min((each.move_ms for each in moving), default=0))
+
+
+def _name_group(entry: ResourceHistory) -> str:
+    """A primary's disk is promoted with it, in one group."""
+    return (entry.started.group if entry.started else "") or entry.id
 
 
 def describe_slow_storage(fencing: Fencing, disks: Collection[DiskTimes]) -> Iterator[str]:

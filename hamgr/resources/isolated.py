@@ -27,7 +27,7 @@ def find_isolated(records: Records) -> set[tuple[str, str]]:
 
 def promotes_on_proof(primitive: Primitive) -> bool:
     values = values_of(primitive)
-    return values.get("promote_after") == "replication-proof" and values.get("failover") != "disk"
+    return values.get("promote_after") == "replication-proof" and values.get("failover") == "replica"
 
 
 def list_proof_sets(configured: Configured) -> list[str]:

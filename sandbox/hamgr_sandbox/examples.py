@@ -64,6 +64,11 @@ class Application:
     results: Path
     calm: str
     is_whole: Callable[[StatusDoc], bool]
+    promotes_without_disk: bool = False
+
+    def read_cluster_file(self) -> str:
+        text = (EXAMPLES / self.cluster_file).read_text()
+        return text.replace("# failover: replica", "failover: replica  ") if self.promotes_without_disk else text
 
 
 def _has_standby(status: StatusDoc) -> bool:
@@ -107,7 +112,8 @@ REPLICATED = Application(
     calm="the cluster to be whole, with a replica that has every row",
     is_whole=_has_replica,
 )
-REPLICATED_THREE = replace(
-    REPLICATED, title="Three MariaDB servers, one master, a disk each", cluster_file="replicated-three.yaml"
+FAST_PAIR = replace(REPLICATED, title=f"{REPLICATED.title}, with `failover: replica`", promotes_without_disk=True)
+FAST_THREE = replace(
+    FAST_PAIR, title="Three MariaDB servers, with `failover: replica`", cluster_file="replicated-three.yaml"
 )
-APPLICATIONS: Mapping[str, Application] = {"protected": PROTECTED, "single": SINGLE, "replicated": REPLICATED}
+APPLICATIONS: Mapping[str, Application] = {"protected": PROTECTED, "single": SINGLE, "replicated": FAST_PAIR}

@@ -18,7 +18,7 @@ from hamgr_sandbox.demo.cluster import NAMESPACE
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 
 from hamgr.kube.objects import SERVICE, name_of, uid_of
 
@@ -28,7 +28,7 @@ ACTS = [act.name for act in REPLICATED_ACTS]
 
 @pytest.fixture(scope="module")
 def stage(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED, kubernetes=KUBERNETES)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", FAST_PAIR, kubernetes=KUBERNETES)) as made:
         yield made
 
 

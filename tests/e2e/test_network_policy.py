@@ -7,7 +7,7 @@ import pytest
 from fixtures.back_end import KUBERNETES
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 
 from hamgr.kube.objects import uid_of
 
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 
 def test_a_pair_that_the_leader_cannot_reach_keeps_serving(tmp_path):
-    with running(SetCluster(tmp_path / "sandbox", REPLICATED, kubernetes=KUBERNETES)) as pair:
+    with running(SetCluster(tmp_path / "sandbox", FAST_PAIR, kubernetes=KUBERNETES)) as pair:
         hosts = [pair.sandbox.host(name) for name in pair.sandbox.node_names]
 
         def set_rules(rules):

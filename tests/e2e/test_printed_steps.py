@@ -23,9 +23,9 @@ EXPORTER = {"name": "exporter", "image": "example.com/exporter:1", "command": ["
 START = "exec mariadbd --no-defaults --user=mysql --skip-name-resolve --datadir=/var/lib/mysql --socket=/tmp/s"
 
 
-def follow(stage, verb):
+def follow(stage, verb, options=""):
     """Carry out each line that a command prints under --dry-run."""
-    printed = shell(stage, f"hamgr {verb} {stage.workload} --dry-run")
+    printed = shell(stage, f"hamgr {verb} {stage.workload} {options} --dry-run")
     log(printed)
     documents = re.sub(r"(?m)^#.*\n", "", printed).split("---\n")
     conditions = {
@@ -59,13 +59,13 @@ def test_the_printed_steps_make_a_pair_and_take_it_apart_without_losing_a_row(tm
         server |= {"image": "example.com/team/store:7", "args": []}
         stage.restart_pod(containers=[server | {"command": ["sh", "-c", START]}])
         pod = uid_of(stage.active_pod())
-        code, output = stage.run("replicate", stage.workload, "--yes")
+        code, output = stage.run("replicate", stage.workload, "--failover=replica", "--yes")
         assert (code, "would drop the arguments" in output, uid_of(stage.active_pod())) == (1, True, pod)
 
         wrapped = server | {"command": ["sh", "-c", f'{START} "$@"', "--"]}
         stage.restart_pod(containers=[EXPORTER, wrapped], terminationGracePeriodSeconds=5)
         await_rows()
-        follow(stage, "replicate")
+        follow(stage, "replicate", "--failover=replica")
         assert stage.query("SELECT @@event_scheduler") == [("OFF",)]
         assert "is in the cluster file" in stage.run("forget-set", "mariadb-db")[1]
         stage.switch_over()

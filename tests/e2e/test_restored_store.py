@@ -14,7 +14,7 @@ from fixtures.back_end import KUBERNETES
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running
 from hamgr_sandbox.apiserver.certificates import CertificateFiles
 from hamgr_sandbox.demo.writer import Writer, longest_outage
-from hamgr_sandbox.examples import REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 
 from hamgr.api.incident import text_of
 from hamgr.fencing.fencer.history import FENCES, records_of
@@ -121,7 +121,7 @@ def stage(tmp_path_factory):
     if shutil.which("etcdctl") is None:
         pytest.skip("no etcdctl: install Debian's etcd-client")
     directory = tmp_path_factory.mktemp("restored") / "sandbox"
-    with running(RestoredCluster(directory, REPLICATED, kubernetes=KUBERNETES)) as made:
+    with running(RestoredCluster(directory, FAST_PAIR, kubernetes=KUBERNETES)) as made:
         made.query("GRANT ALL ON demo.* TO app IDENTIFIED BY 'app'")
         made.settle()
         yield made

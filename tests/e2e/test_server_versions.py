@@ -10,7 +10,7 @@ from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, runn
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS, SINGLE_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED, SINGLE, read_example
+from hamgr_sandbox.examples import FAST_PAIR, SINGLE, read_example
 from hamgr_sandbox.images.mariadb import SERVERS
 
 pytestmark = [
@@ -61,7 +61,7 @@ def series(stage):
 
 
 def test_a_pair_on_11_8(tmp_path):
-    with running(SetCluster(tmp_path / "sandbox", with_container(REPLICATED, tmp_path, image="mariadb:11.8"))) as stage:
+    with running(SetCluster(tmp_path / "sandbox", with_container(FAST_PAIR, tmp_path, image="mariadb:11.8"))) as stage:
         survive(stage, REPLICATED_ACTS, "switchover", "host-crashed")
         stage.wait_until_alike()
         assert series(stage) == {"11.8"}
@@ -78,7 +78,7 @@ def test_a_pair_on_11_8(tmp_path):
 
 
 def test_a_rolling_upgrade_from_10_11_to_11_8(tmp_path):
-    with running(SetCluster(tmp_path / "sandbox", REPLICATED)) as stage:
+    with running(SetCluster(tmp_path / "sandbox", FAST_PAIR)) as stage:
         stage.wait_until_alike()
         assert series(stage) == {"10.11"}
         writer = Writer(stage.connect, first=1)

@@ -23,7 +23,7 @@ from hamgr_sandbox.demo.cluster import NAMESPACE, NotInTime
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED, REPLICATED_THREE
+from hamgr_sandbox.examples import FAST_PAIR, FAST_THREE
 from hamgr_sandbox.node.containers import kill_container, known_containers
 from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
@@ -319,7 +319,7 @@ def _replica_away(stage: SetCluster) -> None:
 
 def _replica_crashes_while_writes_wait(stage: SetCluster) -> None:
     """It is back on another node while the master has its old connection, and no commit is acknowledged meanwhile."""
-    file, plain = stage.sandbox.layout.root / "blocking.yaml", EXAMPLES / REPLICATED.cluster_file
+    file, plain = stage.sandbox.layout.root / "blocking.yaml", stage.write_cluster_file()
     file.write_text(re.sub(r"( +)replica_secret:", r"\1on_replica_loss: block\n\g<0>", plain.read_text()))
     stage.order("apply", "--yes", "-f", str(file), "--wait")
     master, node = uid_of(stage.active_pod()), _host(stage.instance(master=False))
@@ -357,7 +357,7 @@ def _tls_on(stage: SetCluster) -> None:
     pems = {"ca.crt": authority.cert_pem, "tls.crt": issued.cert_chain_pems[0], "tls.key": issued.private_key_pem}
     secret = {"metadata": {"name": "tls"}, "stringData": {name: pem.bytes().decode() for name, pem in pems.items()}}
     stage.request("post", f"/api/v1/namespaces/{NAMESPACE}/secrets", secret)
-    file, plain = stage.sandbox.layout.root / "with-tls.yaml", (EXAMPLES / REPLICATED.cluster_file).read_text()
+    file, plain = stage.sandbox.layout.root / "with-tls.yaml", FAST_PAIR.read_cluster_file()
     file.write_text(re.sub(r"( +)replica_secret:", r"\1tls_secret: tls\n\g<0>", plain))
     _roll(stage, "apply", "--yes", "-f", str(file))
     stage.wait(lambda: _requires_tls(stage), 30, "the replicas' account to require TLS")
@@ -460,7 +460,7 @@ def _disk_replaced(*, master: bool) -> Callable[[SetCluster], None]:
 
 def _tls_off(stage: SetCluster) -> None:
     assert _requires_tls(stage), "this incident follows the one that switches TLS on"
-    _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
+    _roll(stage, "apply", "--yes", "-f", str(stage.write_cluster_file()))
     assert not _requires_tls(stage)
 
 
@@ -533,13 +533,13 @@ THREE = (
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", FAST_PAIR)) as made:
         yield made
 
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("three") / "sandbox", REPLICATED_THREE)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("three") / "sandbox", FAST_THREE)) as made:
         yield made
 
 

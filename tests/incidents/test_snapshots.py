@@ -7,7 +7,7 @@ from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, runn
 from hamgr_sandbox.demo.cluster import NAMESPACE
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.scenario import play
-from hamgr_sandbox.examples import EXAMPLES, REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 from hamgr_sandbox.snapshotter import SNAPSHOT_CLASS
 
 from hamgr.kube.objects import LABEL_INSTANCE, labels_of, uid_of
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", FAST_PAIR)) as made:
         yield made
 
 
@@ -29,7 +29,7 @@ def pair(tmp_path_factory):
 )
 def test_an_instance_is_made_of_a_snapshot(pair, tmp_path, number, source):
     def apply(instances: int, more: str = "") -> None:
-        text = (EXAMPLES / REPLICATED.cluster_file).read_text().replace("clone-max: 2", f"clone-max: {instances}")
+        text = FAST_PAIR.read_cluster_file().replace("clone-max: 2", f"clone-max: {instances}")
         (tmp_path / "set.yaml").write_text(text.replace('-{instance}"', f'-{{instance}}"{more}'))
         pair.order("apply", "-f", str(tmp_path / "set.yaml"))
 

@@ -49,7 +49,7 @@ class HelmCluster(ZonedCluster):
 
 def test_helm_upgrades_the_image_of_a_pair_and_of_the_single_database_after_it(tmp_path):
     with running(HelmCluster(tmp_path / "sandbox", verb="")) as stage, stage.writing(2) as await_rows:
-        code, output = stage.run("replicate", stage.workload, "--helm", "--yes")
+        code, output = stage.run("replicate", stage.workload, "--failover=replica", "--helm", "--yes")
         assert code == 0, output
         install, options = re.findall(r"(?m)^  (hamgr post-render .*|--post-renderer .*)", output)[-2:]
         stage.run_shell(install)
@@ -69,7 +69,7 @@ def test_helm_3_upgrades_a_pair_and_is_not_given_the_plugin(tmp_path):
     stage.helm = ROOT / "build/programs/helm3/bin/helm"
     assert stage.helm.exists(), "make test-release installs Helm 3"
     with running(stage), stage.writing(2) as await_rows:
-        code, output = stage.run("replicate", stage.workload, "--helm", "--yes")
+        code, output = stage.run("replicate", stage.workload, "--failover=replica", "--helm", "--yes")
         assert code == 0, output
         options, install, _ = re.findall(r"(?m)^  (hamgr post-render .*|--post-renderer .*)", output)[-3:]
         with pytest.raises(AssertionError, match="is Helm 3"):

@@ -26,6 +26,7 @@ def cluster(tmp_path_factory):
     try:
         made.boot()
         install_pair(made)
+        made.run("n1", "hamgr set mariadb param.failover=replica --yes --wait")
         yield made
     finally:
         made.down()

@@ -165,7 +165,7 @@ def test_no_old_manifest_loses_a_row_or_serves_a_stale_one(tmp_path):
         stage.ask(*CREATE, "CREATE USER app IDENTIFIED BY 'app'", "GRANT ALL ON demo.* TO app")
         with Audit(stage).running() as audit:
             audit.check()
-            log(stage.run_plugin("replicate", "deployment/mariadb", "--helm", "--yes"))
+            log(stage.run_plugin("replicate", "deployment/mariadb", "--failover=replica", "--helm", "--yes"))
             stage.await_pair(CLAIMS[0])
             try_old_manifest(stage, audit, "before a failover", is_pair=True)
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED
+from hamgr_sandbox.examples import FAST_PAIR
 from hamgr_sandbox.layout import REAL
 
 from hamgr.kube.pods import node_of
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
 @pytest.fixture(scope="module")
 def stage(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED, kubernetes=REAL)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", FAST_PAIR, kubernetes=REAL)) as made:
         yield made
 
 

@@ -51,7 +51,7 @@ class Terms:
     lag_s: float = 10.0
     events: bool = True
     ca: str = ""
-    disk_only: bool = False  # a lost primary is replaced only by its own disk
+    disk_only: bool = True  # no replica replaces a lost primary before that one's disk is back
     sync_relay_log: bool = True
 
     @property

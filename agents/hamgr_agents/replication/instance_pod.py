@@ -88,7 +88,6 @@ class Server:
     threads: int = 4
     container: str = ""  # name of the server's; empty: the first that writes to a claim
     tls: str = ""
-    commit_guard: bool = True
     trusts_creators: bool = True
 
 
@@ -159,8 +158,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         donor["env"].append({"name": "HAMGR_TRIM", "value": "1"})
     _mount_passwords(spec, donor, server)
     add_stop_hook(main, donor, _script("pre_stop.sh"))
-    if server.commit_guard:
-        donor["env"].append({"name": _GUARD, "value": _script("commit_guard.sh")})
+    donor["env"].append({"name": _GUARD, "value": _script("commit_guard.sh")})
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
     spec["initContainers"] = [*(spec.get("initContainers") or []), prepare]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Protocol
 
 from hamgr_agents.replication.group import Group, NoPod, each_at_once
-from hamgr_agents.replication.record import DISK_ONLY, Isolation, SetRecord
+from hamgr_agents.replication.record import Isolation, SetRecord
 from hamgr_agents.replication.steps import NotYet, stop_receiving
 from hamgr_agents.replication.view import look
 from hamgr_agents.sql import said, writing
@@ -78,8 +78,8 @@ def _find_obstacle(group: Group, record: SetRecord, master: int) -> str:
     name = group.name(master)
     if record.master != master or master not in group.lost:
         return f"{name} is not a lost master"
-    if group.terms.disk_only:
-        return DISK_ONLY
+    if why := record.why_by_disk(disk_only=group.terms.disk_only):
+        return why
     if record.alone or not record.armed:
         return f"{name} may acknowledge alone ({record.alone or 'it has no replica'})"
     if record.handover is not None:

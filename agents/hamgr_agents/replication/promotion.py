@@ -17,7 +17,7 @@ from hamgr_agents.replication.continuity import explain, find_break, note_reset,
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.isolation import find_proof, require_unchanged
-from hamgr_agents.replication.record import DISK_ONLY, LOST, Cause, Handover, Isolation, SetRecord
+from hamgr_agents.replication.record import LOST, Cause, Handover, Isolation, SetRecord
 from hamgr_agents.replication.recovery import (
     IF_LOST,
     SET_BACK,
@@ -509,8 +509,8 @@ def _succeed(
 ) -> Promoted:
     """Of a master that runs nowhere, or is isolated. Raises Refused."""
     is_failover = record.master is not None and not record.is_handed_over
-    if is_failover and group.terms.disk_only:
-        record = replace(record, alone=record.alone or DISK_ONLY)
+    if is_failover:
+        record = replace(record, alone=record.alone or record.why_by_disk(disk_only=group.terms.disk_only))
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):

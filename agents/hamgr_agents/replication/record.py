@@ -24,6 +24,7 @@ LOST = RECORD_LOST
 """Why a master that was guessed counts as alone."""
 
 DISK_ONLY = "the set has `failover: disk`"
+UNGUARDED = "the primary's commit guard is not connected"
 
 Copies = Mapping[int, tuple[str, str]]
 """For each instance, which copy of the data is meant: its disk, and by which order it was made."""
@@ -97,6 +98,13 @@ class SetRecord:
     isolation: Isolation | None = None  # erased before a replica follows, or the master resumes or continues alone
     unsynced: frozenset[int] = frozenset()  # who may have acknowledged what was not on its disk: see `relay_log`
     unconfirmed: int = 0  # `view.count_unconfirmed` of the primary when a replica last had all of those commits
+    unguarded: bool = False  # the primary's last monitor found no commit guard
+
+    def why_by_disk(self, *, disk_only: bool) -> str:
+        """Return why a failover needs the primary's disk although a replica may have every confirmed write, or ""."""
+        if disk_only:
+            return DISK_ONLY
+        return UNGUARDED if self.unguarded else ""
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -307,6 +315,7 @@ class SetRecord:
             "mark": self.mark,
             "unsynced": sorted(self.unsynced),
             "unconfirmed": self.unconfirmed,
+            "unguarded": self.unguarded,
             "reached": str(self.reached),
             "anew": self.anew,
             "handover": (
@@ -365,6 +374,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             mark=int(value.get("mark") or 0),
             reached=writers(value.get("reached") or ""),
             unconfirmed=int(value.get("unconfirmed") or 0),
+            unguarded=bool(value.get("unguarded")),
             unsynced=frozenset(int(n) for n in value.get("unsynced") or []),
             anew=bool(value.get("anew")),
             handover=Handover(int(handover[0]), str(handover[1]), float(handover[2]), handover[3:] == [True])

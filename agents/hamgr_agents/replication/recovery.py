@@ -11,7 +11,7 @@ from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
 
 from hamgr_agents.replication.gtid import Position, Writers, highest
-from hamgr_agents.replication.record import DISK_ONLY, LOST, SetRecord
+from hamgr_agents.replication.record import DISK_ONLY, LOST, UNGUARDED, SetRecord
 from hamgr_agents.replication.view import Seen
 
 IF_LOST = "Only if that is lost permanently"
@@ -91,7 +91,7 @@ def judge(
         return Promote(f"{own.name} remains the master: it still has its disk")
     awaited = _awaited(record, heard, missing)
     if awaited and not accepted_by:
-        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}: {order or loss_order()}")
+        return Refuse(f"{own.name} is not promoted: {awaited}. {_explain_way_out(record, order or loss_order())}")
     everything = highest(each.has for number, each in heard.items() if record.master in (None, number))
     if record.master not in heard:
         everything = highest(each.has for each in heard.values())
@@ -126,6 +126,15 @@ def judge(
     else:
         lost = f"its unapplied transactions: {own.trouble}"
     return Promote(f"promoted {own.name} at the request of {accepted_by}, who accepts losing {lost}", lost)
+
+
+def _explain_way_out(record: SetRecord, order: str) -> str:
+    if record.alone not in (DISK_ONLY, UNGUARDED):
+        return f"{IF_LOST}: {order}"
+    return (
+        f"If that disk cannot move, {order} promotes without it. That can lose commits that were cancelled with KILL, "
+        "and writes that bypassed the binary log"
+    )
 
 
 def _is_ahead_of(further: Heard, own: Heard) -> bool:
@@ -186,7 +195,7 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     if record.master is None or record.master in heard:
         return ""
     master = missing.get(record.master, f"instance {record.master}")
-    if record.alone in (LOST, DISK_ONLY):
+    if record.alone in (LOST, DISK_ONLY, UNGUARDED):
         return f"waiting for the disk of {master}, since {record.alone}"
     if record.alone:
         told = f"waiting for the disk of {master}, which may hold the only copy of acknowledged rows"

@@ -144,7 +144,8 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), dead, unconfirmed)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
-        lags = alone and not group.terms.disk_only and not is_alone(record, replicas, lag_s=inf)
+        by_disk = record.why_by_disk(disk_only=group.terms.disk_only)
+        lags = alone and not by_disk and not is_alone(record, replicas, lag_s=inf)
         if step is None or (may_not_wait and step.do is Do.COVER):
             _note_reached(group, record, seen, replicas, since)
             _restore_mark(group, record, seen)

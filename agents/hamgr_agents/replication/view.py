@@ -79,6 +79,7 @@ class Seen:
     outside_source: Replication | None = None  # a member's connection to a server outside the set
     is_unsynced: bool = False  # sync_relay_log is `UNSYNCED`
     version: str = ""
+    has_commit_guard: bool = False
 
     def follows_an_instance(self) -> bool:
         """Return whether hamgr has made it a replica since it was last promoted."""
@@ -137,7 +138,7 @@ _LOOK = (
     f"(SELECT MAX(time_ms) FROM {UNACKNOWLEDGED}), {STARVING}, "
     "EXISTS (SELECT 1 FROM information_schema.processlist "
     "WHERE command IN ('Slave_SQL', 'Slave_worker') AND state LIKE 'Waiting for % lock'), "
-    "@@sync_relay_log, @@version"
+    f"@@sync_relay_log, @@version, {GUARD_SESSION}"
 )
 
 
@@ -147,7 +148,7 @@ def look(session: Session) -> Seen:
     It has to answer also while commits wait for an acknowledgement. With a second one behind the first, whoever reads
     information_schema.global_status waits as well; SHOW STATUS for one name does not.
     """
-    *row, relay_sync, version = session.rows(_LOOK)[0]
+    *row, relay_sync, version, commit_guard = session.rows(_LOOK)[0]
     read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving, blocked = row
     follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
@@ -169,6 +170,7 @@ def look(session: Session) -> Seen:
         guarded=_text(guard) == APPLIER_GUARD,
         is_unsynced=int(relay_sync) == UNSYNCED,
         version=_text(version),
+        has_commit_guard=commit_guard is not None,
     )
     return _correct_by_binary_log(seen, logged, _text(account)) if logged.has_mark() else seen
 

@@ -42,7 +42,7 @@ from hamgr_agents.replication.instance_pod import (
 )
 from hamgr_agents.replication.sidecar import Sidecar, list_damaged_tables
 from hamgr_agents.set_agent.init_container import preparation_id, preparation_variable
-from hamgr_agents.set_agent.parameters import copy_port_of, replica_user_of
+from hamgr_agents.set_agent.parameters import copy_port_of, promotes_without_disk, replica_user_of
 from hamgr_agents.sql import (
     TOO_MANY_CONNECTIONS,
     Login,
@@ -116,7 +116,7 @@ class SetAccess(MariaDbAgent):
             lag_s=ctx.seconds("max_lag"),
             events=ctx.flag("events"),
             sync_relay_log=ctx.flag("sync_relay_log"),
-            disk_only=ctx.text("failover") == "disk",
+            disk_only=not promotes_without_disk(ctx),
             ca=f"{CERTIFICATES}/ca.crt" if any(map(certificates_of, self._running(ctx, ctx.number or 0))) else "",
         )
         return Group(

@@ -15,9 +15,10 @@ from hamgr_agents.replication.binlog_space import audit_binlog_space
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.instance_pod import DONOR, data_claim, has_commit_guard
 from hamgr_agents.replication.sidecar import ignored_init_file
-from hamgr_agents.replication.view import GUARD_SESSION, Seen
+from hamgr_agents.replication.view import Seen
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.init_container import preparation_variable
+from hamgr_agents.set_agent.parameters import promotes_without_disk
 from hamgr_agents.sql import Session, said
 
 _GUARD_RECONNECT_S = 10.0
@@ -28,7 +29,7 @@ _SYNC_COST = (
     "replicas sync every event, which can cut write throughput to a fraction; the parameter `sync_relay_log: false` "
     "avoids that (docs/modes/replication.md)"
 )
-_UNGUARDED = "so a KILL during a failover can lose acknowledged writes"
+_UNGUARDED = "so the set fails over by its disk in spite of `failover: replica`"
 
 
 class InstanceAudit(SetAccess):
@@ -46,9 +47,9 @@ class InstanceAudit(SetAccess):
         if seen.read_only:
             return found
         found += self._table_audit.check(ctx.instance, ctx.clock(), unless_stalled, replicated=True)
-        found += _audit_outside_source(seen) + self._audit_commit_guard(ctx, session)
-        if ctx.text("failover") != "disk":
-            found += audit_failover_settings(session)
+        found += _audit_outside_source(seen)
+        if promotes_without_disk(ctx):
+            found += self._audit_commit_guard(ctx, seen) + audit_failover_settings(session)
         found += self._audit_init_file(ctx, may_ask=unless_stalled is not None)
         return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
 
@@ -107,12 +108,12 @@ class InstanceAudit(SetAccess):
         )
         return Findings(problems=(problem,) if path else ())
 
-    def _audit_commit_guard(self, ctx: ActionContext, session: Session) -> Findings:
-        is_absent = ctx.text("failover") != "disk" and session.one(f"SELECT {GUARD_SESSION}") is None
-        if self._since(f"{ctx.instance} has no commit guard", is_absent) <= _GUARD_RECONNECT_S:
+    def _audit_commit_guard(self, ctx: ActionContext, seen: Seen) -> Findings:
+        if self._since(f"{ctx.instance} has no commit guard", not seen.has_commit_guard) <= _GUARD_RECONNECT_S:
             return Findings()
         if all(map(has_commit_guard, self._running(ctx, ctx.number or 0))):
-            return Findings((f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}",))
+            problem = f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}"
+            return Findings(problems=(problem,))
         return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: hamgr's `restart` of the set adds it",))
 
 

@@ -13,6 +13,7 @@ from hamgr.resources.executor.agent import ActionContext, ActionResult
 from hamgr.resources.executor.sets import (
     AILING,
     ALONE,
+    BY_DISK,
     DAMAGED,
     EXPOSED,
     MISCONFIGURED,
@@ -40,6 +41,7 @@ from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.instance_pod import reports_as
 from hamgr_agents.replication.isolation import part_from_lost_master
 from hamgr_agents.replication.promotion import Damaged, Refused, SetBack, note_events, promote
+from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.versions import why_unsupported
@@ -207,6 +209,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason, acted=True)
                 writable = True
             if writable:
+                record = _note_commit_guard(group, record, seen)
                 is_left = bool(result.attributes.get(f"{UNSAFE}{ctx.instance}"))
                 state = tend_master(group, self._since, may_not_wait=is_left and drift.may_acknowledge_alone(changed))
                 with writing(login, group.admit, TURN_S) as session:
@@ -223,6 +226,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 }
                 why_alone = REPLICA_LAGS if state.replica_lags else "yes"
                 attributes[f"{ALONE}{ctx.instance}"] = why_alone if state.alone else None
+                attributes[f"{BY_DISK}{ctx.instance}"] = record.why_by_disk(disk_only=group.terms.disk_only) or None
                 reason = result.reason or state.told
                 findings = Findings((state.foreign,), (), (group.terms.password_problem,)) + findings
                 attributes |= {**result.attributes, **_report_findings(ctx, result, seen, findings)}
@@ -281,6 +285,14 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 return False
             self._certificates[ctx.instance] = now
         return True
+
+
+def _note_commit_guard(group: Group, record: SetRecord, seen: Seen) -> SetRecord:
+    """Record whether the primary's commit guard runs: a failover cannot ask the primary."""
+    unguarded = not seen.has_commit_guard
+    if record.unguarded == unguarded:
+        return record
+    return group.update(lambda now: replace(now, unguarded=unguarded) if now.master == group.me else now)
 
 
 def _why_stuck(master: Seen | None) -> str:

@@ -24,8 +24,8 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "promote_after",
-        "What a promotion waits for when the primary's node is lost. fence: the end of the fence; replication-proof: "
-        "only that all replicas have stopped acknowledging, where that can be proved.",
+        "With `failover: replica`, what a promotion waits for when the primary's node is lost. fence: the end of the "
+        "fence; replication-proof: only that all replicas have stopped acknowledging, where that can be proved.",
         type="select",
         default="fence",
         choices=("fence", "replication-proof"),
@@ -33,11 +33,12 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "failover",
-        "How a lost primary is replaced. replica: by a replica, if it has every write that it should; disk: only by "
-        "the primary's own disk, which is slower and also keeps commits that were cancelled with KILL.",
+        "What a failover waits for. disk: the primary's disk, on another node, so that no commit is lost; replica: "
+        "only a replica, which is faster and survives a zone, but can lose a commit that was cancelled with KILL.",
         type="select",
-        default="replica",
-        choices=("replica", "disk"),
+        default="disk",
+        choices=("disk", "replica"),
+        reloadable=True,
     ),
     Parameter(
         "sync_relay_log",
@@ -109,3 +110,7 @@ def replica_user_of(ctx: ActionContext) -> str:
 
 def copy_port_of(ctx: ActionContext) -> int:
     return ctx.integer("copy_port") or 4444
+
+
+def promotes_without_disk(ctx: ActionContext) -> bool:
+    return ctx.text("failover") == "replica"

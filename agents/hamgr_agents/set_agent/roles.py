@@ -26,7 +26,7 @@ from hamgr_agents.replication.group import Away, Group, NoPod
 from hamgr_agents.replication.isolation import isolate_master
 from hamgr_agents.replication.late_clients import LateClients
 from hamgr_agents.replication.promotion import Damaged, Refused, StillApplying, demote, promote
-from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.replication.record import DISK_ONLY, SetRecord, from_json
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.switchover import check_successor, handover_budget_s
 from hamgr_agents.replication.tending import TURN_S, State
@@ -41,6 +41,7 @@ from hamgr_agents.set_agent.attributes import (
     instance_attributes,
 )
 from hamgr_agents.set_agent.lost_pod import LostPod
+from hamgr_agents.set_agent.parameters import promotes_without_disk
 from hamgr_agents.sql import is_silence, said, writing
 
 _GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
@@ -107,7 +108,7 @@ class InstanceRoles(SetAccess):
                 return False
             gave_way = ctx.instance in self._gave_way
         is_handed_over = record.handover is not None and time.time() < record.handover.until
-        needs_disk = bool(record.alone) or ctx.text("failover") == "disk"
+        needs_disk = bool(record.alone or record.why_by_disk(disk_only=not promotes_without_disk(ctx)))
         return gave_way or (needs_disk and not is_handed_over)
 
     def _accepted_by(self, ctx: ActionContext) -> str:
@@ -200,6 +201,8 @@ class InstanceRoles(SetAccess):
 
     def isolate(self, ctx: ActionContext) -> ActionResult:
         """Return OK once the lost master is proved unable to acknowledge writes."""
+        if not promotes_without_disk(ctx):
+            return ActionResult(Ocf.ERR_UNIMPLEMENTED, DISK_ONLY)
         if ctx.text("promote_after") != "replication-proof":
             return ActionResult(Ocf.ERR_UNIMPLEMENTED, "the set has `promote_after: fence`")
         master = number_of(ctx.meta[PRIMARY]) or 0

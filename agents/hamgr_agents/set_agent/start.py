@@ -137,7 +137,6 @@ class InstanceStart(SetAccess):
             threads=ctx.integer("replica_threads") or 0,
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
-            commit_guard=ctx.text("failover") != "disk",
             trusts_creators=ctx.flag("trust_function_creators"),
         )
         donors = [_donor_at(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]

@@ -14,7 +14,7 @@ from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
 from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
-from hamgr.resources.executor.sets import ALONE, UNPROMOTED, is_in_step, needs_its_disk
+from hamgr.resources.executor.sets import ALONE, BY_DISK, UNPROMOTED, is_in_step, needs_its_disk
 
 
 def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
@@ -58,6 +58,8 @@ def _describe_failover(
             return "can take over"
         lags = ReplicaStatus.from_attributes(leaf.id, there).state is ReplicaState.LAGGING
         return "can take over after its backlog" if lags and not needs_disk else "cannot take over"
+    if verdict.answer == YES and there.get(f"{BY_DISK}{leaf.id}"):
+        return "yes, by moving its disk"
     if verdict.answer == YES and there.get(f"{ALONE}{leaf.id}"):
         return "yes, by moving its disk" if needs_disk else "yes, after a replica's backlog"
     return str(verdict)

@@ -34,7 +34,7 @@ from hamgr.leader.status.verdict_events import VerdictEvents
 from hamgr.nodes.observations import NodeObservations
 from hamgr.resources.executor.executor import Executor
 from hamgr.resources.executor.registry import Registry
-from hamgr.resources.executor.sets import needs_its_disk
+from hamgr.resources.executor.sets import fails_over_by_disk
 from hamgr.store.leadership import Leadership
 from hamgr.store.shared import StoredRecord
 
@@ -209,7 +209,7 @@ def _select_unmoved(findings: Iterable[Finding], status: StatusDoc) -> Iterator[
 
 def _list_lone_primaries(status: StatusDoc) -> Iterator[str]:
     for leaf in status.leaves():
-        if leaf.role == "Promoted" and any(needs_its_disk(leaf.id, node.attributes) for node in status.nodes):
+        if leaf.role == "Promoted" and any(fails_over_by_disk(leaf.id, node.attributes) for node in status.nodes):
             yield leaf.id
 
 

@@ -59,6 +59,7 @@ class Pairing:
     login: the parameters with which hamgr logged in to the adopted server.
     kept: those that keep the behavior of the single server; empty if it could not be asked.
     survivor: the instance whose disk `unreplicate` has found to have every write.
+    failover: the value that the user has chosen for that parameter, if any.
     """
 
     mode: str
@@ -67,6 +68,7 @@ class Pairing:
     login: Mapping[str, str] = field(default_factory=dict)
     kept: Mapping[str, str] = field(default_factory=dict)
     survivor: int | None = None
+    failover: str | None = None
 
     @classmethod
     def plan(cls, workload: Workload, mode: str, file: ClusterFile, reserved: Iterable[str] = ()) -> Pairing:
@@ -120,7 +122,8 @@ class Pairing:
             found = dict(load_json(text))
             login, kept = dict(found.get("login", {})), dict(found.get("kept", {}))
             survivor = {None: None, 0: 0, 1: 1}[found.get("survivor")]
-            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept, survivor)
+            failover = {None: None, "disk": "disk", "replica": "replica"}[found.get("failover")]
+            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept, survivor, failover)
         except (ValueError, TypeError, KeyError):
             raise AdoptionError(f"the annotation {ANNOTATION_PAIR} of {workload} is damaged: {text[:80]}") from None
 
@@ -218,6 +221,8 @@ class Pairing:
         settings |= {key: _to_yaml(key, value) for key, value in found.items() if _USUAL.get(key) != value}
         if marked:
             settings = {key: _to_yaml(key, value) for key, value in marked.items()}
+        elif self.failover:
+            settings["failover"] = self.failover
         members = [
             {"id": f"{self.stem}-data", "agent": "volume", "params": {"claim": self.claim} | where},
             {"id": self.server, "agent": "mariadb-replicated", "params": params | settings | where},

@@ -9,8 +9,9 @@ from functools import partial
 
 from hamgr.api.codes import look_up
 from hamgr.api.requests import Diagnosis, Unprotect
-from hamgr.api.status import Finding, some_of
+from hamgr.api.status import Finding, StatusDoc, some_of
 from hamgr.cib.instances import number_of
+from hamgr.cluster.tree import values_of
 from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, is_copied, mark_member, read_marks
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import (
@@ -37,8 +38,8 @@ from hamgr.resources.adoption.leader import ClusterText, Leader
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pair_pod import describe_companions, find_pod_obstacles
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PLAIN, PROTECTED, Pairing
-from hamgr.resources.adoption.resources import choose_agent, find_resources
-from hamgr.resources.adoption.second_disk import choose_node
+from hamgr.resources.adoption.resources import choose_agent, find_application, find_resources
+from hamgr.resources.adoption.second_disk import choose_node, is_confined
 from hamgr.resources.adoption.shared_steps import await_stop, remove_resources, require_no_maintenance, stop_own_pod
 from hamgr.resources.adoption.steps import Change, Create, Do, Phase, Step, WriteFile, run_phases, wait_until
 from hamgr.resources.adoption.surviving_disk import find_decision
@@ -51,6 +52,7 @@ class Wishes:
     zone: str = ""
     same_zone: bool = False
     anyway: bool = False
+    failover: str | None = None
 
 
 class Replication:
@@ -62,7 +64,9 @@ class Replication:
         self.before = leader.read_file()
         recorded = find_pairing(handover, leader, self.before.file)
         self._is_new = recorded is None
-        self.pairing = pairing = recorded or self._plan_pairing()
+        pairing = recorded or self._plan_pairing()
+        self.pairing = pairing = replace(pairing, failover=wishes.failover or pairing.failover)
+        self._wanted_failover = wishes.failover
         self.pair = Pair(leader, handover, pairing)
         if not self._is_new and self.pair.is_copy(self.before.file):
             raise self._refuse(
@@ -121,6 +125,8 @@ class Replication:
         plain = [each for each in self._services if not is_headless(each)]
         names = list(map(name_of, plain or self._services))
         marked = next((each.params for each in self._marks.values() if each.params and each.copy), None)
+        if marked and self._wanted_failover:
+            marked = {**marked, "failover": self._wanted_failover}
         text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names, marked)
         return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
 
@@ -176,10 +182,13 @@ class Replication:
                 f"{name_of(claim)} in zone {zone}. Leave out --zone, or unreplicate and delete that claim"
             )
 
+    def _list_usable_nodes(self, status: StatusDoc) -> list[str]:
+        usable = (node for node in status.nodes if not node.standby and WATCHED_ONLY not in node.attributes)
+        return [node.name for node in usable if node.online] or list(self._leader.read_versions())
+
     def _make_claim(self, wishes: Wishes) -> Obj:
         status, first = self._leader.read_status(), self._handover.read_claims()[0]
-        usable = (node for node in status.nodes if not node.standby and WATCHED_ONLY not in node.attributes)
-        members = [node.name for node in usable if node.online] or list(self._leader.read_versions())
+        members = self._list_usable_nodes(status)
         node, self.zone = choose_node(
             self._kube, self._workload, first, members, wishes.zone, same_zone=wishes.same_zone
         )
@@ -193,13 +202,38 @@ class Replication:
     def check(self) -> None:
         """Refuse what would fail, whoever carries out the steps."""
         if self.is_written:
+            self._require_same_failover()
             return
         if self.is_return:
             self._check_return()
+        elif not self.pairing.failover:
+            self._require_movable_disk()
         self.pair.require_no_fence()
         require_no_maintenance(self._leader)
         if len(set(self._leader.read_versions().values())) > 1:
             raise self._refuse("finish the upgrade of hamgr first")
+
+    @property
+    def failover(self) -> str:
+        """The value of that parameter in the cluster file with the pair."""
+        server = find_application(self.after.file, self._workload)
+        return values_of(server).get("failover", "disk") if server else "disk"
+
+    def _require_same_failover(self) -> None:
+        if self._wanted_failover not in (None, self.failover):
+            raise self._refuse(
+                f"it is a pair with `failover: {self.failover}` already. To change that, run "
+                f"`hamgr set {self.pairing.server} param.failover={self._wanted_failover}`"
+            )
+
+    def _require_movable_disk(self) -> None:
+        claim, members = self._handover.read_claims()[0], self._list_usable_nodes(self._leader.read_status())
+        if is_confined(self._kube, claim, members):
+            raise self._refuse(
+                "its disk has no other node in its zone, and by default a failover needs that disk. Add a node there, "
+                "or choose: `--failover replica` fails over to the other zone, but can lose a commit that was "
+                "cancelled with KILL; `--failover disk` loses nothing, but stays down until the node returns"
+            )
 
     def _check_return(self) -> None:
         if not self.before.is_applied and self._leader.has_resource_records():  # a new file would stop them

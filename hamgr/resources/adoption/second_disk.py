@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 from contextlib import suppress
 
@@ -47,15 +48,26 @@ def choose_node(
     metadata = {"name": f"{workload.name}-replica", "namespace": workload.namespace, "labels": workload.pod_labels}
     forecast = Forecast(Occupancy(nodes.values(), _list_occupants(kube, workload)), nodes)
     refusals: dict[str, str] = {}
+    zone_sizes = Counter(zones[name] for name in members if name in nodes)
     for wanted in (others, allowed) if same_zone else (others,):
         found = forecast.place({"metadata": metadata, "spec": template["spec"]}, [], "", wanted)
         if found.fitting:
-            return found.fitting[0], zones[found.fitting[0]]
+            chosen = max(found.fitting, key=lambda name: zone_sizes[zones[name]] > 1)  # its disk may have to move, too
+            return chosen, zones[chosen]
         refusals |= found.refusals
     why = f" ({some_of([f'{node}: {text}' for node, text in refusals.items()])})" if refusals else ""
     where = f"zone {zone}" if zone else "the cluster" if same_zone else "another zone"
     remedy = "" if same_zone else ", or accept a pair that survives only a node's loss with --same-zone"
     raise AdoptionError(f"{refusal}: no other node in {where} could run the replica{why}. Add one{remedy}")
+
+
+def is_confined(kube: Kube, claim: Obj, members: Collection[str]) -> bool:
+    """Return whether a bound claim's disk is zonal, and fewer than two of these nodes can attach it."""
+    pv = kube.get(PV.path(claim["spec"]["volumeName"]))
+    if not pv["spec"].get("nodeAffinity"):
+        return False
+    nodes = (node for node in kube.list(NODE.collection()).items if name_of(node) in members)
+    return len([node for node in nodes if not why_not_for_volume(pv, node)]) <= 1
 
 
 def _binds_late(kube: Kube, claim: Obj) -> bool:

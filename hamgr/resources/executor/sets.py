@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from hamgr.cib.history import set_attributes, was_promoted
 from hamgr.cib.model import NodeState
+from hamgr.cib.primaries import ALONE, BY_DISK, REPLICA_LAGS, fails_over_by_disk, needs_its_disk
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 from hamgr.resources.executor.old_primary import OLD_PRIMARY
@@ -20,6 +21,7 @@ from hamgr.resources.executor.replicas import REPLICA_STATE, STATE, ReplicaState
 __all__ = [
     "AILING",
     "ALONE",
+    "BY_DISK",
     "CANNOT_INITIALIZE",
     "CHECK_SINGLE",
     "CHECK_SWITCHOVER",
@@ -57,6 +59,7 @@ __all__ = [
     "Peer",
     "SharedRecord",
     "attributes_of",
+    "fails_over_by_disk",
     "is_in_step",
     "needs_its_disk",
     "promotion_score",
@@ -77,11 +80,6 @@ own; the value says why. It is started again then, and its agent gets the order 
 SAVED = "saved-"
 """Prefix of an attribute that lists what an instance had and the set went on without, and where it is kept. Each new
 value is an event."""
-ALONE = "alone-"
-"""Prefix of an attribute of a promoted instance from which no other could take over at once. Should its node be
-lost, it is started elsewhere right away, and not only after another one has refused its promotion."""
-REPLICA_LAGS = "replica-lags"
-"""The value of `ALONE` if a replica has every acknowledged write, and could take over after applying its backlog."""
 UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
 UNPROBED = "unprobed-"
@@ -116,6 +114,7 @@ PREFIXES = (
     SEED,
     SAVED,
     ALONE,
+    BY_DISK,
     UNSAFE,
     UNPROBED,
     UNREACHABLE,
@@ -253,11 +252,6 @@ def scores_of_promoted(state: NodeState) -> dict[str, str]:
 def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
     """Whether an instance could be promoted, and its agent has nothing to say against it. attributes: of its node."""
     return _score(instance, attributes) > 0 and not attributes.get(f"{STATE}{instance}")
-
-
-def needs_its_disk(instance: str, attributes: Mapping[str, str]) -> bool:
-    """Whether no replica could take over from a promoted instance, however long it took. attributes: of its node."""
-    return attributes.get(f"{ALONE}{instance}", "") not in ("", REPLICA_LAGS)
 
 
 def is_kept_out(instance: str, attributes: Mapping[str, str]) -> bool:

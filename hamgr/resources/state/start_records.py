@@ -10,7 +10,7 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import ClusterState
 from hamgr.resources.executor.registry import Registry
 from hamgr.resources.planner.placement.containment import find_failures
-from hamgr.resources.transition.last_start import completed, is_findable
+from hamgr.resources.transition.last_start import allow_reloads, completed, is_findable
 
 
 class StartRecords:
@@ -29,6 +29,7 @@ class StartRecords:
         """While the configuration is the one that it was started by: have on record with what each instance was."""
         for node in self._cluster_state.memberships:
             self._cluster_state.update(node, lambda state: completed(self._cluster.configured, state, self._agents))
+            self._cluster_state.update(node, lambda state: allow_reloads(state, self._agents))
 
     def abandon(self, node: str, resource: str) -> None:
         """Drop a failed instance of a former definition that holds nothing. Its stop uses that definition, so no

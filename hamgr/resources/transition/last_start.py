@@ -166,6 +166,30 @@ def completed(configured: Configured, state: NodeState, agents: Agents) -> NodeS
     return state
 
 
+def allow_reloads(state: NodeState, agents: Agents) -> NodeState:
+    """Return the state in which parameters that an agent has learned to reload since a start force no restart."""
+    return replace(state, resources=tuple(_allow_reload(entry, agents) for entry in state.resources))
+
+
+def _allow_reload(entry: ResourceHistory, agents: Agents) -> ResourceHistory:
+    started = entry.started
+    if started is None or started.force_restart is None or (runner := _runner(started.agent, agents)) is None:
+        return entry
+    reloadable = {each.name for each in runner.metadata.parameters if each.reloadable}
+    before = started.force_restart.split()
+    if reloadable.isdisjoint(before) or restart_digest(started.params, started.force_restart) != started.restart_digest:
+        return entry  # the record lacks a private value, or a restart was requested
+    names = "".join(f" {name}" for name in before if name not in reloadable) + " "
+    new = restart_digest(started.params, names)
+    ops = (
+        replace(op, op_force_restart=names, op_restart_digest=new)
+        if op.op_restart_digest == started.restart_digest
+        else op
+        for op in entry.ops
+    )
+    return replace(entry, ops=tuple(ops), started=replace(started, force_restart=names, restart_digest=new))
+
+
 def _timeouts(cib: Cib, primitive: Primitive) -> dict[str, int]:
     """The configured time-outs of what ends an instance, in milliseconds; without those that nobody has set."""
     found: dict[str, int] = {}

@@ -14,7 +14,7 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState
 from hamgr.cib.transition import Transition
-from hamgr.resources.executor.sets import ALONE, PROMOTED, Peer
+from hamgr.resources.executor.sets import ALONE, BY_DISK, PROMOTED, Peer
 from hamgr.resources.transition.followers import found_in_role
 
 _PAUSE_S = 2.0
@@ -52,7 +52,7 @@ class Refusals:
             if peer.role == PROMOTED and peer.lost:
                 if peer.instance in self._alone:
                     self._told.setdefault((peer.instance, "promote"), "")
-            elif peer.role == PROMOTED and peer.attributes.get(f"{ALONE}{peer.instance}"):
+            elif peer.role == PROMOTED and _may_need_disk(peer):
                 self._alone.add(peer.instance)
             else:
                 self._alone.discard(peer.instance)
@@ -128,6 +128,10 @@ class Refusals:
             return False
         self._due = None
         return True
+
+
+def _may_need_disk(primary: Peer) -> bool:
+    return any(primary.attributes.get(f"{prefix}{primary.instance}") for prefix in (ALONE, BY_DISK))
 
 
 def as_before(state: NodeState, refused: Result) -> NodeState:

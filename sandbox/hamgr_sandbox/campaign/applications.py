@@ -166,6 +166,7 @@ _SET = """resources:
             replica_secret: mariadb-replica
             restart_grace: 4s
             on_divergence: reseed
+            failover: {failover}
             promote_after: {promote_after}
             sync_relay_log: {syncs}
           operations:
@@ -194,11 +195,14 @@ class ReplicatedPair:
     speaks, port = "sql", 3306
     zones: tuple[str, ...] = ()
 
-    def __init__(self, instances: int = 2, *, cloud: bool = False, busy: bool = False) -> None:
+    def __init__(
+        self, instances: int = 2, *, cloud: bool = False, busy: bool = False, failover: str = "replica"
+    ) -> None:
         """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof.
         busy: many clients and a query watchdog, and replicas do not sync their relay logs."""
         self.busy = busy
         self._cloud = cloud
+        self._failover = failover
         self._instances = instances
         self._password = next(
             str(obj["stringData"]["root-password"])
@@ -212,6 +216,7 @@ class ReplicatedPair:
     def resources(self, shape: Shape) -> str:
         promote_after = "replication-proof" if self._cloud else "fence"
         return _SET.format(
+            failover=self._failover,
             promote_after=promote_after,
             syncs=str(not self.busy).lower(),
             instances=self._instances,
@@ -335,6 +340,7 @@ APPLICATIONS: Mapping[str, Callable[[], Application]] = {
     "replicated-three": partial(ReplicatedPair, 3),
     "cloud-pair": partial(ReplicatedPair, 2, cloud=True),
     "busy-pair": partial(ReplicatedPair, 2, cloud=True, busy=True),
+    "disk-pair": partial(ReplicatedPair, 2, busy=True, failover="disk"),
     "cloud-three": partial(ReplicatedPair, 3, cloud=True),
     "zoned-pair": ZonedPair,
 }

@@ -25,7 +25,7 @@ from hamgr.store.values import Entry
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.writer import ANSWER_TIMEOUT_S, CONNECT_TIMEOUT_S
-from hamgr_sandbox.examples import EXAMPLES, SINGLE, Application, example_objects
+from hamgr_sandbox.examples import SINGLE, Application, example_objects
 from hamgr_sandbox.layout import STAND_IN, Options
 from hamgr_sandbox.observe import look
 
@@ -113,9 +113,15 @@ class DemoCluster:
                 obj["spec"].pop("publishNotReadyAddresses", None)  # without the label, readiness has to decide
             self.request("post", collection, obj)
 
+    def write_cluster_file(self) -> Path:
+        """Return the path of the application's cluster file, as it is first applied."""
+        path = self.sandbox.layout.root / "application.yaml"
+        path.write_text(self.application.read_cluster_file())
+        return path
+
     def _apply(self) -> None:
         if self.application.cluster_file:
-            self.order("apply", "-f", str(EXAMPLES / self.application.cluster_file))
+            self.order("apply", "-f", str(self.write_cluster_file()))
         else:
             self.order("protect", "deployment/mariadb", "--yes")
 

@@ -88,7 +88,10 @@ def choose(zones, zone="", *, same_zone=False, mode="WaitForFirstConsumer"):
         list=lambda path: SimpleNamespace(items=nodes if path.endswith("nodes") else []),
         get=lambda path: pv if path.endswith("pv") else {"volumeBindingMode": mode},
     )
-    claim, members = {"spec": {"volumeName": "pv", "storageClassName": "disk"}}, [f"n{n}" for n in (1, 2, 3)]
+    claim, members = (
+        {"spec": {"volumeName": "pv", "storageClassName": "disk"}},
+        [f"n{n}" for n in range(1, len(zones) + 1)],
+    )
     return choose_node(kube, make_workload(), claim, members, zone, same_zone=same_zone)[1]
 
 
@@ -96,6 +99,10 @@ def test_the_replica_goes_to_another_zone_unless_there_is_none_and_the_user_agre
     assert choose("aab") == choose("aab", same_zone=True) == "b"
     assert choose("abc", "c") == "c"
     assert choose("aaa", same_zone=True) == "a"
+
+
+def test_the_replica_prefers_a_zone_in_which_its_disk_could_move():
+    assert choose("abcc") == "c"
 
 
 @pytest.mark.parametrize(

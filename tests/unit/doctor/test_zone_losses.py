@@ -1,11 +1,12 @@
 """`why` and the doctor say what the loss of each zone would do."""
 
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 from fixtures.checked_world import ADOPTED_MODE, PROTECTED_MODE, CheckedWorld
+from hamgr_sandbox.examples import FAST_PAIR, REPLICATED
 
+from hamgr.api.codes import NOTICE, look_up
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus, ZoneStatus
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.lost_zones import list_lost_zones
@@ -15,7 +16,7 @@ from hamgr.doctor.zones import check_zones, describe_zones
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import NODE, PV
 
-PAIR = (Path(__file__).parents[3] / "config/examples/replicated-pair.yaml").read_text()
+PAIR = FAST_PAIR.read_cluster_file()
 
 
 def make_world(mode, zones, etcd="123"):
@@ -76,7 +77,8 @@ def collect_pair(zones, etcd, text=PAIR, down=()):
     ],
 )
 def test_a_set_is_warned_of_each_zone_whose_loss_stops_its_writes(zones, etcd, setting, warnings):
-    text = PAIR.replace("promote_after: replication-proof", setting) if setting else PAIR
+    usual = "failover: replica" if "failover" in setting else "promote_after: replication-proof"
+    text = PAIR.replace(usual, setting) if setting else PAIR
     found = [each.text for each in check_zones(collect_pair(zones, etcd, text))]
     assert len(found) == len(warnings), found
     assert all(warning in text for warning, text in zip(warnings, found, strict=True))
@@ -144,3 +146,8 @@ def test_a_pair_in_one_zone_moves_if_its_disks_have_no_zone():
 def test_the_finding_of_a_lost_zone_names_the_primary_that_runs_elsewhere():
     found = {each.code: each.text for each in check_zones(collect_pair("abc", "", down=["n3"]))}
     assert "A primary runs outside it: mariadb-set on n1." in found["zone-lost"]
+
+
+def test_the_default_pair_gets_only_a_notice_for_its_zone():
+    (finding,) = check_zones(collect_pair("abc", "123", REPLICATED.read_cluster_file()))
+    assert look_up(finding.code).severity == NOTICE

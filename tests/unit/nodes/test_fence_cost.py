@@ -10,7 +10,7 @@ from fixtures.leader_world import World, cluster_file
 from hamgr.api.incident import text_of
 from hamgr.cib import history
 from hamgr.cib.history import Result
-from hamgr.cib.model import Agent, NodeState
+from hamgr.cib.model import Agent, NodeState, Started
 from hamgr.cli import why
 from hamgr.cluster.storage_times import STORAGE_TIMES, DiskTimes
 from hamgr.nodes.fence_cost import choose_patience
@@ -122,6 +122,16 @@ def test_a_primary_or_a_fast_disk_on_the_node_cancels_the_wait(task, other_ms, w
     for name, last in (("slow", "start"), ("other", task)):
         state = history.record_result(state, Result(name, agent, last, "n1", call_id=1))
     disks = {"slow": DiskTimes("a", 20_000, 10_000), "other": DiskTimes("b", other_ms, other_ms)}
+    assert choose_patience(cluster_file().fencing, state, disks, ()).total_wait_s == wait_s
+
+
+@pytest.mark.parametrize(("attribute", "wait_s"), [("by-disk-db:0", 8), ("alone-db:0", 8), ("by-disk-other:0", 0)])
+def test_a_primary_whose_failover_moves_its_disk_gets_the_wait_of_a_single_database(attribute, wait_s):
+    state, agent = NodeState("n1", attributes={attribute: "yes"}), Agent("ocf", "dummy", "hamgr")
+    for name in ("disk:0", "db:0"):
+        state = history.record_result(state, Result(name, agent, "promote", "n1", call_id=1))
+        state = history.note_started(state, name, Started(agent, group="server:0"))
+    disks = {"disk:0": DiskTimes("a", 20_000, 10_000)}
     assert choose_patience(cluster_file().fencing, state, disks, ()).total_wait_s == wait_s
 
 

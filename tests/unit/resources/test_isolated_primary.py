@@ -2,11 +2,11 @@
 
 from concurrent.futures import Future
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 import yaml
 from fixtures.leader_world import ModelExecutor, World
+from hamgr_sandbox.examples import FAST_PAIR, FAST_THREE
 
 from hamgr.cib import history
 from hamgr.cib.ocf import ExecStatus, Ocf
@@ -17,8 +17,7 @@ from hamgr.resources.executor.sets import ISOLATE
 from hamgr.resources.planner.replication import isolated
 from hamgr.resources.planner.stages import plan
 
-EXAMPLES = Path(__file__).parents[3] / "config/examples"
-PAIR, THREE = ((EXAMPLES / f"replicated-{size}.yaml").read_text() for size in ("pair", "three"))
+PAIR, THREE = FAST_PAIR.read_cluster_file(), FAST_THREE.read_cluster_file()
 
 
 class SetWorld(World):
@@ -219,11 +218,16 @@ def test_a_promotion_after_the_fence_of_the_primary_waits_for_no_other_fence(ans
 
 
 @pytest.mark.parametrize(
-    "setting", ["promote_after: fence", "failover: disk\n            promote_after: replication-proof"]
+    ("usual", "setting"),
+    [
+        ("promote_after: replication-proof", "promote_after: fence"),
+        ("failover: replica", "failover: disk"),
+        ("failover: replica", ""),
+    ],
 )
-def test_other_sets_keep_fences_in_order(answers, setting):
+def test_other_sets_keep_fences_in_order(answers, usual, setting):
     answers[ISOLATE] = Ocf.ERR_UNIMPLEMENTED
-    world = lose_zone(PAIR.replace("promote_after: replication-proof", setting), primary_first=False)
+    world = lose_zone(PAIR.replace(usual, setting), primary_first=False)
     assert not any(
         isinstance(each, isolated.PassFence) for each in plan(world.leader.resources.observe()).cib.directives
     )

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from fixtures.leader_world import REGISTRY, World
+
+from hamgr.resources.executor.metadata import Metadata
 
 FILE = """\
 cluster: test
@@ -51,6 +54,15 @@ def test_a_reload_is_on_record_for_the_next_leader() -> None:
     assert [op.task for op in world.executor.in_flight] == ["monitor"]
     world.settle()
     assert tasks_after(world, "op_sleep: 2s") == ["reload-agent", "monitor"]
+
+
+@pytest.mark.parametrize("before", ["state: /run/db", "state: /run/db, op_sleep: 0s"])
+def test_a_parameter_that_became_reloadable_after_the_start_is_reloaded(monkeypatch, before):
+    with monkeypatch.context() as older:
+        older.setattr(Metadata, "force_restart", property(lambda _: " op_sleep state fake "))
+        world, _ = running(before)
+    assert tasks_after(world, "state: /run/db, op_sleep: 1s") == ["reload-agent", "monitor"]
+    assert tasks_after(world, "state: /run/other, op_sleep: 1s") == ["stop", "start", "monitor"]
 
 
 def test_which_agents_can_reload() -> None:

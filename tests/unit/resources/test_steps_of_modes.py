@@ -8,7 +8,10 @@ from fixtures.mode_world import EMPTY, NAMESPACE, Killed, World
 
 from hamgr.api.status import Finding
 from hamgr.kube.claim_marks import clear_marks, mark_member, read_marks
-from hamgr.kube.objects import DEPLOYMENT, PVC, SECRET, SERVICE, STATEFUL_SET
+from hamgr.kube.nodes import ZONE
+from hamgr.kube.objects import DEPLOYMENT, PV, PVC, SECRET, SERVICE, STATEFUL_SET
+from hamgr.resources.adoption.pairing import Pairing
+from hamgr.resources.adoption.workload import Workload
 from hamgr.store.errors import RequestTimeout
 
 PROTECTED = {"labels": {"hamgr.io/protect": "true"}}
@@ -179,3 +182,29 @@ def test_without_a_leader_steps_are_printed_with_a_warning_and_without_events(mo
 @pytest.mark.parametrize(("metadata", "words"), [({}, "without failover by hamgr"), (PROTECTED, "protected by hamgr")])
 def test_unreplicate_says_whether_the_single_database_fails_over(metadata, words):
     assert f"is a single database again, {words}." in make_world("replicate", **metadata).order("unreplicate")
+
+
+def confine_disk(world):
+    term = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}
+    world.objects[PV.path("pv-data")]["spec"]["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
+
+
+def test_replicate_fails_over_by_the_disk_and_states_the_trade():
+    world = make_world("")
+    output = world.order("replicate")
+    assert "--failover disk (chosen) loses no commit" in output
+    assert "--failover replica takes" in output
+    assert "failover:" not in world.revisions[-1]
+    assert "`hamgr set db-db param.failover=replica`" in str(world.run("replicate", "--failover=replica").exception)
+
+
+@pytest.mark.parametrize("choice", ["disk", "replica"])
+def test_a_disk_that_is_alone_in_its_zone_needs_a_choice(choice):
+    world = make_world("")
+    confine_disk(world)
+    before = world.read_state()
+    assert "no other node in its zone" in str(world.run("replicate", "--same-zone").exception)
+    assert world.read_state() == before
+    world.order("replicate", "--same-zone", f"--failover={choice}")
+    assert f"failover: {choice}" in world.revisions[-1]
+    assert Pairing.read(Workload(DEPLOYMENT, world.read(DEPLOYMENT, "db"))).failover == choice

@@ -18,6 +18,7 @@ from hamgr_agents.replication.care import CANCELLED
 from hamgr_agents.replication.isolation import isolate_master
 from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.view import GUARD_SESSION
+from hamgr_agents.set_agent.monitor import _note_commit_guard
 from hamgr_agents.sql import UNACKNOWLEDGED, Session
 
 pytestmark = needs_mariadb
@@ -164,6 +165,18 @@ def test_after_a_cancelled_commit_the_primary_counts_as_alone_until_a_replica_ha
     made.settle()
     assert made.databases[1].ids() == {1}
     assert not made.tend(0).alone
+
+
+def test_a_primary_without_its_guard_is_replaced_only_by_its_disk(databases):
+    made = started(databases, 2)
+    assert not made.look(0).has_commit_guard
+    _note_commit_guard(made.group(0), made.record, made.look(0))
+    made.databases[0].kill()
+    made.gone = made.lost = {0}
+    with pytest.raises(steps.NotYet, match="commit guard"):
+        isolate_master(made.group(1), 0)
+    with pytest.raises(Refused, match=r"commit guard is not connected.*--accept-loss` promotes without it.*KILL"):
+        made.promote(1)
 
 
 def test_failover_by_disk_keeps_a_cancelled_commit_and_still_switches_over(databases):

@@ -9,6 +9,7 @@ from fixtures.databases import needs_mariadb, write
 from fixtures.replicated_set import started
 from fixtures.waiting import eventually, wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
+from hamgr_agents.set_agent import monitor
 
 from hamgr.api.status import REPLICA, NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cib.ocf import Ocf
@@ -28,6 +29,9 @@ def lagging(databases):
     made = started(databases, 2)
     made.terms = replace(made.terms, lag_s=1.0, patience_s=5.0)
     primary, replica = made.databases
+    replica.kill()
+    replica.start("--slave-parallel-threads=4")  # with more, all rows would sleep at once
+    made.settle()
     replica.sql(
         "SET SESSION sql_log_bin = 0",
         # The lock makes the replica's parallel workers take turns.
@@ -43,6 +47,7 @@ def read_findings(made, monkeypatch):
     """Run both monitors, and return the texts of the status's findings about the primary, by code."""
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "_group", lambda _ctx: made.group(0))
+    monkeypatch.setattr(monitor, "_note_commit_guard", lambda _group, record, _seen: record)  # it has no sidecar
     monkeypatch.setattr(agent, "_running", lambda *_: iter(()))
     result = agent._tend_server(ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK))
     state = made.tend(1)

@@ -69,7 +69,7 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
 
 
 def score(agent: ReplicatedMariaDbAgent, ctx: ActionContext) -> object:
-    return agent._score(ctx, RECORD, State("", fit=True))
+    return agent._score(replace(ctx, params={"failover": "replica"}), RECORD, State("", fit=True))
 
 
 def test_who_was_refused_is_not_asked_again_for_a_minute(refused: tuple[ReplicatedMariaDbAgent, Any]) -> None:
