@@ -22,6 +22,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
 from hamgr.cli.render.times import day_and_time
 from hamgr.cli.revisions import require_ours, revision
+from hamgr.cli.workload_names import Parts, find_parts
 from hamgr.store.revisions import Revision, current, history, owner
 from hamgr.store.store import Store
 
@@ -222,6 +223,7 @@ def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: 
     try:
         before = _in_force(store)
         text = before.text
+        parts = find_parts(store, resource) or Parts(resource, resource, is_set=False)
         for change in changes:
             name, equals, value = change.partition("=")
             kind, *rest = name.split(".", 2 if name.startswith("op.") else 1)
@@ -229,7 +231,7 @@ def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: 
                 wanted = "param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
                 raise click.UsageError(f"'{change}' is not one of {wanted}", ctx)
             try:
-                text = set_value(text, resource, [_KINDS[kind], *rest], value)
+                text = set_value(text, parts.whole if kind == "meta" else parts.server, [_KINDS[kind], *rest], value)
             except NoPlace as error:
                 raise CommandError(f"{change}: {error}; `hamgr config edit` opens the file", Exit.NO_OBJECT) from None
         changed = Change(text, f"the cluster file with {', '.join(changes)}", before.number)

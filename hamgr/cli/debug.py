@@ -21,6 +21,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.screen import fitted
 from hamgr.cli.waiting import until_rest
+from hamgr.cli.workload_names import AS_SERVER
 from hamgr.store.requests import LeaderGone
 
 _GRACE_S = 20.0
@@ -32,7 +33,7 @@ _TASKS = ("monitor", "start", "stop", "promote", "demote")
 
 @click.command()
 @click.argument("action", type=click.Choice(_TASKS))
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_SERVER, shell_complete=RESOURCE)
 @click.option("--node", default="", shell_complete=NODE, help="The node  [default: where it runs, or would run]")
 @output_option()
 @click.pass_context
@@ -66,7 +67,7 @@ def _said(action: str, resource: str, answer: Performed) -> str:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_SERVER, shell_complete=RESOURCE)
 @click.option(
     "--for", "for_s", type=Span(), default="1min", show_default=True, help="How long to trace; at most one hour."
 )

@@ -19,6 +19,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event, render_events
 from hamgr.cli.screen import fitted
+from hamgr.cli.workload_names import AS_WHOLE
 from hamgr.store.eventlog import EVENTS, load_events
 from hamgr.store.store import Store
 from hamgr.store.upgrade import parse_event
@@ -69,7 +70,9 @@ def is_routine_scheduling(event: Event) -> bool:
 @click.option("--since", type=Moment(), metavar="TIME", help="Start time: 2h (ago), 03:12, or a date and time.")
 @click.option("--until", type=Moment(), metavar="TIME", help="End time.")
 @click.option("--node", default="", help="Only events of this node.")
-@click.option("--resource", default="", help="Only events of this resource, including the loss of its node.")
+@click.option(
+    "--resource", default="", callback=AS_WHOLE, help="Only events of this resource, including the loss of its node."
+)
 @output_option()
 @click.pass_context
 def events(

@@ -11,7 +11,7 @@ POD_WORDS = ("pod", "pods", "po")
 _NAMESPACE = "hamgr.workload_namespace"
 _NAMES_A_WORKLOAD = ("why", "locate", "drill")  # besides the commands with an argument KIND/NAME
 _TAKES_N = (*_NAMES_A_WORKLOAD, "fence", "status", "list", "events", "incident", "doctor")
-"""To other commands only the plugin passes a namespace, after checking it: there, -n could be meant as a node."""
+"""Other commands take -n only beside a workload's name, or checked by the plugin: it could be meant as a node."""
 _DRY_RUNS = {"client": True, "server": True, "true": True, "none": False, "false": False}
 _NAMESPACE_OPTION = re.compile(r"--namespace(?:=(.*))?|-n=?(.+)?")
 
@@ -39,7 +39,7 @@ def translate_words(ctx: click.Context, verb: str, command: click.Command, words
                 translated.append(f"--namespace={value}")
             elif name != "--namespace" and is_count([verb, *translated], value):
                 translated += ["-n", value]
-            elif name != "--namespace" and verb not in _TAKES_N:
+            elif name != "--namespace" and verb not in _TAKES_N and not any(map(_names_workload, words)):
                 raise click.NoSuchOption("-n", ctx=ctx)
             else:
                 ctx.meta[_NAMESPACE] = value
@@ -71,10 +71,16 @@ def _is_kind(verb: str, command: click.Command, word: str) -> bool:
         return word in POD_WORDS
     if verb not in _NAMES_A_WORKLOAD and not any("KIND/NAME" in (p.metavar or "") for p in command.params):
         return False
+    return _names_workload(f"{word}/name")
+
+
+def _names_workload(word: str) -> bool:
+    if "/" not in word:
+        return False
     from hamgr.protect.workloads.workload import parse_reference  # most commands need none of its imports
 
     try:
-        parse_reference(f"{word}/name")
+        parse_reference(word)
     except ValueError:
         return False
     return True

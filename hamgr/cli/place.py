@@ -22,6 +22,7 @@ from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.render.times import day_and_time
 from hamgr.cli.switching import switch
+from hamgr.cli.workload_names import AS_WHOLE
 from hamgr.cluster.tree import is_unique, whole_of
 from hamgr.resources.planner.preview import Foresight, roles_of
 from hamgr.store.store import Store
@@ -44,7 +45,7 @@ def _options(function: F) -> F:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_WHOLE, shell_complete=RESOURCE)
 @click.argument("node", shell_complete=NODE)
 @_options
 @click.pass_context
@@ -54,7 +55,7 @@ def move(ctx: click.Context, /, resource: str, node: str, **given: Any) -> int:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_WHOLE, shell_complete=RESOURCE)
 @click.argument("node", shell_complete=NODE)
 @_options
 @click.pass_context
@@ -126,7 +127,7 @@ def _said(request: Move | Ban, before: str, answer: Constrained) -> str:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_WHOLE, shell_complete=RESOURCE)
 @click.argument("node", required=False, default="", shell_complete=NODE)
 @order_options
 @click.pass_context

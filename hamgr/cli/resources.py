@@ -15,12 +15,13 @@ from hamgr.cli.connection import open_store, target
 from hamgr.cli.name_check import parts_of, published, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
+from hamgr.cli.workload_names import AS_SET_OR_SERVER, AS_WHOLE
 
 _NODE = click.option("--node", default="", help="Only on this node.", shell_complete=NODE)
 
 
 @click.command()
-@click.argument("resource", required=False, default="", shell_complete=RESOURCE)
+@click.argument("resource", required=False, default="", callback=AS_WHOLE, shell_complete=RESOURCE)
 @_NODE
 @order_options
 @click.pass_context
@@ -30,7 +31,7 @@ def cleanup(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
 
 
 @click.command()
-@click.argument("resource", required=False, default="", shell_complete=RESOURCE)
+@click.argument("resource", required=False, default="", callback=AS_WHOLE, shell_complete=RESOURCE)
 @_NODE
 @order_options
 @click.pass_context
@@ -47,7 +48,7 @@ def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_SET_OR_SERVER, shell_complete=RESOURCE)
 @click.option("--anyway", is_flag=True, help="Stop it even if it could not start again.")
 @order_options
 @click.pass_context
@@ -61,7 +62,7 @@ def restart(ctx: click.Context, /, resource: str, anyway: bool, output: str, wai
 
 
 @click.group(invoke_without_command=True)
-@click.option("--resource", default="", help="Only of this resource.", shell_complete=RESOURCE)
+@click.option("--resource", default="", help="Only of this resource.", callback=AS_WHOLE, shell_complete=RESOURCE)
 @_NODE
 @output_option()
 @click.pass_context
@@ -90,7 +91,7 @@ def failcount(ctx: click.Context, /, resource: str, node: str, output: str) -> i
 
 
 @failcount.command()
-@click.argument("resource", required=False, default="", shell_complete=RESOURCE)
+@click.argument("resource", required=False, default="", callback=AS_WHOLE, shell_complete=RESOURCE)
 @_NODE
 @order_options
 @click.pass_context

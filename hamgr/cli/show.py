@@ -27,6 +27,7 @@ from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.table import table
 from hamgr.cli.screen import wants_short_form
 from hamgr.cli.status import fetch
+from hamgr.cli.workload_names import AS_SERVER, AS_WHOLE
 from hamgr.clusterfile.agents import name_of, registry_name
 from hamgr.masking import is_secret_name
 from hamgr.resources.planner.preview import roles_of
@@ -112,7 +113,7 @@ def _nodes(live: Live) -> Iterator[dict[str, Any]]:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_SERVER, shell_complete=RESOURCE)
 @click.option("--all", "everything", is_flag=True, help="Also the meta-attributes that are at hamgr's defaults.")
 @output_option()
 @click.pass_context
@@ -183,7 +184,7 @@ def _rules(rules: tuple[Rule, ...]) -> str:
 
 
 @click.command()
-@click.argument("resource", required=False, default="", shell_complete=RESOURCE)
+@click.argument("resource", required=False, default="", callback=AS_WHOLE, shell_complete=RESOURCE)
 @output_option()
 @click.pass_context
 def constraints(ctx: click.Context, resource: str, output: str) -> int:

@@ -15,11 +15,12 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.switching import ended_sessions, switch
+from hamgr.cli.workload_names import AS_WHOLE
 from hamgr.clusterfile.options import duration_ms
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_WHOLE, shell_complete=RESOURCE)
 @click.argument("node", required=False, default="", shell_complete=NODE)
 @click.option("--timeout", default="30s", show_default=True, help="Time limit; after it, the switchover is undone.")
 @click.option("--accept-loss", is_flag=True, help="Also promote an instance that lacks acknowledged data.")

@@ -17,7 +17,7 @@ from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
-from hamgr.cli.name_check import find_workload, is_in_given_namespace, published, require_node, split_resource_and_node
+from hamgr.cli.name_check import find_workload, require_node, split_resource_and_node
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import protected
 from hamgr.cli.render import why as render
@@ -25,11 +25,8 @@ from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
 from hamgr.cli.screen import fitted
 from hamgr.cli.status import fetch_checked
-from hamgr.cluster.pod_specs import source_of
-from hamgr.cluster.tree import primitives
-from hamgr.kube.workloads import format_id
+from hamgr.cli.workload_names import AS_SERVER, find_parts
 from hamgr.nodes.fence_cost import describe_slow_storage
-from hamgr.protect.workloads.workload import parse_reference
 from hamgr.resources.planner.preview import explain_node_rules, roles_of
 from hamgr.resources.planner.result import Wait
 from hamgr.resources.planner.stages import plan
@@ -79,7 +76,8 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     store = open_store(target(ctx))
     try:
         resource, node = split_resource_and_node(store, resource, node)
-        resource = _find_borrower(store, resource) or resource
+        if parts := find_parts(store, resource):
+            resource = parts.server
         if workload := find_workload(store, resource):
             return _explain_workload(ctx, store, workload.id, node, output)
         status = fetch_checked(store, patience_s=_CHECK_S) if store.get("status") else StatusDoc("")
@@ -115,24 +113,6 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         if lines:
             click.echo(fitted("\n".join(["", title, *(f"  * {line}" for line in lines)])))
     return Exit.OK
-
-
-def _find_borrower(store: Store, reference: str) -> str:
-    """Return the one resource that runs the template of an adopted or replicated workload, or ""."""
-    try:
-        namespace, kind, name = parse_reference(reference)
-    except ValueError:
-        return ""
-    status, ending = published(store), f"/{format_id(namespace, kind, name).lstrip('/')}"
-
-    def is_meant(workload: str) -> bool:
-        return f"/{workload}".endswith(ending) and is_in_given_namespace(workload)
-
-    if status.has_only_workloads or any(is_meant(each.id) for each in status.protected):
-        return ""
-    sources = ((base_of(each.id), source_of(each)) for each in primitives(read_live(store).cib()))
-    found = {resource for resource, source in sources if source and is_meant("/".join(source))}
-    return found.pop() if len(found) == 1 else ""
 
 
 def _explain_workload(ctx: click.Context, store: Store, name: str, node: str, output: str) -> int:
@@ -261,7 +241,7 @@ def _for_order(constraint: str, node: str) -> Iterator[str]:
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", callback=AS_SERVER, shell_complete=RESOURCE)
 @output_option()
 @click.pass_context
 def locate(ctx: click.Context, resource: str, output: str) -> int:

@@ -1,0 +1,75 @@
+"""Lets a pair or an adopted database keep its workload's name, such as deployment/mariadb, in every command."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import closing
+from typing import NamedTuple
+
+import click
+
+from hamgr.api.exits import Exit
+from hamgr.cli.connection import open_store, target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.name_check import is_in_given_namespace, published
+from hamgr.store.store import Store
+
+
+class Parts(NamedTuple):
+    """The resources that run a workload. whole: the outermost group or set. server: the one that has its pods."""
+
+    whole: str
+    server: str
+    is_set: bool
+
+
+def find_parts(store: Store, reference: str) -> Parts | None:
+    """Return the resources that run [NAMESPACE/]KIND/NAME; None for any other name. Raises CommandError."""
+    if "/" not in reference:
+        return None
+    # Only a workload's name needs these slow imports.
+    from hamgr.cib.instances import base_of
+    from hamgr.cib.model import Clone
+    from hamgr.cli.live import read_live
+    from hamgr.cluster.pod_specs import source_of
+    from hamgr.cluster.tree import primitives, whole_of
+    from hamgr.kube.workloads import format_id
+    from hamgr.protect.workloads.workload import parse_reference
+
+    try:
+        ending = f"/{format_id(*parse_reference(reference)).lstrip('/')}"
+    except ValueError:
+        return None
+
+    def is_meant(workload: str) -> bool:
+        return f"/{workload}".endswith(ending) and is_in_given_namespace(workload)
+
+    status = published(store)
+    if status.has_only_workloads or not status.resources or any(is_meant(each.id) for each in status.protected):
+        return None
+    cib = read_live(store).cib()
+    sources = {base_of(each.id): "/".join(source) for each in primitives(cib) if (source := source_of(each))}
+    found = {server: workload for server, workload in sources.items() if is_meant(workload)}
+    if len(found) > 1:
+        choices = sorted(found.values() if len(set(found.values())) == len(found) else found)
+        raise CommandError(f"{reference} is ambiguous: write {' or '.join(choices)}", Exit.USAGE)
+    if not found or (whole := whole_of(cib, server := next(iter(found)))) is None:
+        return None
+    return Parts(whole.id, server, isinstance(whole, Clone))
+
+
+def _make_callback(choose: Callable[[Parts], str]) -> Callable[[click.Context, click.Parameter, str], str]:
+    def translate(ctx: click.Context, _parameter: click.Parameter, name: str) -> str:
+        if "/" not in name or ctx.resilient_parsing:
+            return name
+        with closing(open_store(target(ctx))) as store:
+            parts = find_parts(store, name)
+        return choose(parts) if parts else name
+
+    return translate
+
+
+# Callbacks for a parameter that names a resource.
+AS_WHOLE = _make_callback(lambda parts: parts.whole)
+AS_SERVER = _make_callback(lambda parts: parts.server)
+AS_SET_OR_SERVER = _make_callback(lambda parts: parts.whole if parts.is_set else parts.server)

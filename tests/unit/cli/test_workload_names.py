@@ -1,0 +1,78 @@
+"""A pair and an adopted database keep their workload's name."""
+
+import pytest
+
+from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.cli import carry_out, group
+from hamgr.cli.connection import Target
+from hamgr.cli.published import PublishedStore
+
+FILE = """
+cluster: main
+nodes: [n1, n2]
+resources:
+  - group: blog
+    members:
+      - {id: blog-data, agent: volume, params: {namespace: blog, claim: data}}
+      - {id: blog-db, agent: mariadb, params: {namespace: blog, template_from: deployment/db}}
+  - clone: shop-set
+    promotable: true
+    meta: {clone-max: 2, globally-unique: true, notify: true}
+    of:
+      group: shop-server
+      members:
+        - {id: shop-data, agent: volume, params: {namespace: shop, claim: "d{instance}"}}
+        - id: shop-db
+          agent: mariadb-replicated
+          params: {namespace: shop, template_from: deployment/db, claim: "d{instance}", secret: s, replica_secret: s}
+"""
+STATUS = StatusDoc("main", leader="n1", nodes=(NodeStatus("n1"),), resources=(ResourceStatus("shop-set", "clone"),))
+
+
+class Sent(Exception):
+    pass
+
+
+@pytest.fixture
+def run(monkeypatch, capsys):
+    """Return the resource of the request that a command line sends to the leader, or else its error."""
+    requests = []
+
+    def send(_store, request, *_, **__):
+        requests.append(request)
+        raise Sent
+
+    monkeypatch.setattr(carry_out, "carry_out_through", send)
+    monkeypatch.setattr("hamgr.cli.switchover.switch", send)
+    records = {"status": STATUS.to_value(), "leader": {"node": "n1"}, "config": {"text": FILE}}
+
+    def run(words):
+        group.run(words.split(), Target(open=lambda: PublishedStore("main", records)))
+        return requests.pop().resource if requests else capsys.readouterr().err
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("words", "resource"),
+    [
+        ("switchover shop/deployment/db", "shop-set"),
+        ("switchover deploy/db -n shop", "shop-set"),
+        ("restart deployment/db -n shop", "shop-set"),
+        ("restart deployment/db -n blog", "blog-db"),
+        ("disable blog/deployment/db", "blog"),
+        ("cleanup deployment/db --namespace=shop", "shop-set"),
+        ("restart blog", "blog"),
+        ("restart deployment/db -n other", "deployment/db"),  # the leader then says that it does not exist
+    ],
+)
+def test_a_command_gets_the_part_that_it_acts_on(run, words, resource):
+    assert run(words) == resource
+
+
+def test_a_name_that_two_namespaces_have_is_refused(run):
+    assert "ambiguous: write blog/deployment/db or shop/deployment/db" in run("restart deployment/db")
+
+
+def test_n_is_still_refused_where_it_could_be_meant_as_a_node(run):
+    assert "No such option" in run("move blog -n n2")
