@@ -25,6 +25,7 @@ from hamgr.fencing.fencer.machine import before_switching_off
 from hamgr.fencing.fencer.plan import Plan
 from hamgr.fencing.fencer.reasons import SICK_NODE, Reason
 from hamgr.fencing.fencer.records import Confirmation, FenceRecord, Outcome, Target
+from hamgr.fencing.fencer.reopening import find_reopening
 from hamgr.fencing.fencer.status_view import name_target
 from hamgr.fencing.fencer.topology import Delay, FencingConfig, LevelConfig
 from hamgr.fencing.machine_starts import MachineStarts
@@ -356,6 +357,10 @@ class Fences:
     def is_fencing(self, node: str) -> bool:
         """Return whether a fence of the node, or of a pod on it, is running."""
         return any(record.target.node == node for record in self.running)
+
+    def has_reopened(self, node: str) -> bool:
+        """Return whether all running fences of the node only wait for a detach, and let it get pods meanwhile."""
+        return all(find_reopening(record) is not None for record in self.running if record.target.node == node)
 
     def list_targets(self) -> set[str]:
         """Return the nodes of which `is_fencing` is true."""

@@ -14,6 +14,7 @@ from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.level_table import spec_of
 from hamgr.fencing.fencer.records import FenceRecord, Outcome, Phase
+from hamgr.fencing.fencer.reopening import find_reopening
 from hamgr.fencing.fencer.status_view import as_status, describe_end, describe_end_for_workloads
 from hamgr.fencing.fences import Fences
 from hamgr.fencing.local_proofs import list_unstopped
@@ -63,14 +64,19 @@ class FenceProgress:
         self._effects.continue_transition(ended, waiting)
 
     def _has_spared_live_node(self, record: FenceRecord) -> bool:
-        """Return whether the node is up and the fence has skipped all its workloads. The node then stays a member."""
-        has_taken_nothing = record.fenced_whole_node and record.is_harmless and self._serves_on(record)
-        return has_taken_nothing and not list_unstopped(self._cluster_state.state(record.target.node))
+        """Return whether the node is up, and the fence has skipped all its workloads or opened it again.
+
+        The node then stays a member.
+        """
+        is_spared = record.is_harmless or find_reopening(record) is not None
+        may_stay = record.fenced_whole_node and is_spared and self._serves_on(record)
+        return may_stay and not list_unstopped(self._cluster_state.state(record.target.node))
 
     def _serves_on(self, record: FenceRecord) -> bool:
-        """Whether the fence has left a protected workload on a node that is up."""
+        """Whether the fence has left a protected workload on a node that is up, or has let new pods in."""
         is_up = self._cluster_state.membership(record.target.node) in UP
-        return is_up and bool(record.skipped) and not spec_of(record).proves_node_off
+        has_pods = bool(record.skipped) or find_reopening(record) is not None
+        return is_up and has_pods and not spec_of(record).proves_node_off
 
     def _tell_end(self, record: FenceRecord) -> None:
         _record_end(self._recorder, record, self._effects.list_hit(record), self._protects_workloads())

@@ -74,7 +74,7 @@ class Controller:
         self._vacant_at = deps.clock()  # when the leader's place was free, last
         self._gives_way_until = self._stands_back_until = float("-inf")
         self._stands_aside_until = float("-inf")
-        self._was_isolated = False
+        self._isolated_at_s = 0.0  # how long this daemon had been cut off when it last handed over for that
         self._busy_at = deps.clock()  # when the cluster was not at rest, last
         self._offered_at = self._stays_until = float("-inf")  # its place, to a node without instances
         self._left_to_others: set[str] = set()  # fences for which we gave way
@@ -175,8 +175,8 @@ class Controller:
             self._gives_way_until = self._deps.clock() + _GIVES_WAY_S
             self._step_down(hand_over=True)
             return
-        if self._is_newly_isolated():
-            session.say_why_it_ends("it hears none of the other hamgrds; one that reaches more nodes takes over")
+        if self._is_isolated():
+            session.say_why_it_ends("it is cut off from all other hamgrds; one that reaches more nodes takes over")
             self._stands_aside_until = self._deps.clock() + _GIVES_WAY_S
             self._step_down(hand_over=True)
             return
@@ -314,18 +314,18 @@ class Controller:
         hearing = self._deps.hearing
         return hearing is not None and any(map(hearing.is_suspect, others))
 
-    def _is_newly_isolated(self) -> bool:
-        """Whether two or more other hamgrds renew their leases, and this one has long heard none of them.
+    def _is_isolated(self) -> bool:
+        """Whether two or more other hamgrds renew their leases, and this one has long been cut off from all of them.
 
-        Only the others could move a database from this node. It says so once: if no node hears another, each tries.
+        Only the others could move a database from this node. If no node reaches another, each hands over in turn, so
+        the pause doubles.
         """
-        hearing = self._deps.hearing
-        silent_s = min(hearing.silences().values(), default=0.0) if hearing else 0.0
-        if silent_s < SUSPECT_S:
-            self._was_isolated = False
-        if self._was_isolated or silent_s < 2 * DEFAULT_TTL_S + self._deps.store.limits.grace_s:
+        cut_off_s = self._deps.hearing.measure_isolation_s() if self._deps.hearing else 0.0
+        if cut_off_s < SUSPECT_S:
+            self._isolated_at_s = 0.0
+        if cut_off_s < max(2 * DEFAULT_TTL_S + self._deps.store.limits.grace_s, 2 * self._isolated_at_s):
             return False
-        self._was_isolated = True
+        self._isolated_at_s = cut_off_s
         return len(self._others()) > 1
 
     def _hears_another(self) -> bool:

@@ -20,7 +20,7 @@ from hamgr.nodes.observations import NodeObservations
 from hamgr.nodes.probes import Probes
 from hamgr.nodes.samples import Channel, Key, Result
 from hamgr.nodes.silent_nodes import SilentNodes
-from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, PROOF_S, SUSPECT_S
+from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, SUSPECT_S
 from hamgr.nodes.verdict import Facts, Limits, judge
 
 _VISITS_PER_ROUND = 8
@@ -39,6 +39,8 @@ class NodeFences(Protocol):
     def cleared(self, node: str) -> bool: ...
 
     def is_fencing(self, node: str) -> bool: ...
+
+    def has_reopened(self, node: str) -> bool: ...
 
     def list_targets(self) -> set[str]: ...
 
@@ -181,7 +183,8 @@ class NodeMonitor:
         membership = self._cluster_state.membership(node)
         if membership is MembershipState.MEMBER and node not in self._observations.members:
             return f"the hamgrd of {node} is gone, and the node's state is not known yet (`hamgr events --node {node}`)"
-        if membership is MembershipState.MEMBER and node not in self.silent_nodes.awaited and self._is_missed(node):
+        is_cut_off = node not in self.silent_nodes.awaited and self._observations.is_cut_off(node)
+        if membership is MembershipState.MEMBER and is_cut_off:
             if node == self._settings.node:
                 return f"the leader on {node} reaches no other hamgrd, so clients may not reach {node} either"
             return f"the hamgrd of {node} still has its lease, but does not answer the leader"
@@ -196,12 +199,6 @@ class NodeMonitor:
         if node in presumed and node != self._settings.node:
             return f"the leader has just started, and has not heard {node} yet"
         return ""
-
-    def _is_missed(self, node: str) -> bool:
-        """Whether the leader cannot reach the node's hamgrd. Of its own node: whether it can reach no other."""
-        names = self._observations.members.keys() - {node} if node == self._settings.node else {node}
-        signs = map(self._observations.read_signs, names)
-        return bool(names) and all(each.unheard_s >= PROOF_S and each.is_hamgrd_port_silent for each in signs)
 
     def _has_protected_pod(self, node: str) -> bool:
         return self._protected is not None and self._protected.has_pod_on(node)
@@ -246,7 +243,7 @@ class NodeMonitor:
             is_member=facts.is_member and self._is_there(node),
             has_executor=None if executor is None else executor or node in self._executors.ended,
             is_emptied=executor is False and self._is_emptied(node),
-            is_fencing=self._fences.is_fencing(node),
+            is_fencing=self._fences.is_fencing(node) and not self._fences.has_reopened(node),
             has_returned=state not in UP and self.shows_life(node),
             is_cleared=is_cleared,
         )
@@ -262,7 +259,8 @@ class NodeMonitor:
         signs, has_key = self._observations.read_signs(node), node in self._observations.members
         is_late = not has_key and (signs.lease_age_s or 0.0) > LATE_S
         is_missed = facts.state is MembershipState.MEMBER and (not has_key or signs.unheard_s >= SUSPECT_S)
-        if not (is_late or is_missed or facts.is_fencing or facts.ready != "True" or facts.state not in UP):
+        is_unwell = facts.ready != "True" or facts.state not in UP or self._fences.is_fencing(node)
+        if not (is_late or is_missed or is_unwell):
             self._probes.visit(node)
             return
         self._probes.suspect(node)

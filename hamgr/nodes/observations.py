@@ -20,7 +20,7 @@ from hamgr.nodes.node_index import NodeIndex
 from hamgr.nodes.node_set import Inventory
 from hamgr.nodes.samples import Channel, SampleLog
 from hamgr.nodes.signs import Signs
-from hamgr.nodes.times import LATE_S, LEASE_AGE_S, PAUSE_S, REPORTING_S, ROUTINE_S, SUSPECT_S
+from hamgr.nodes.times import LATE_S, LEASE_AGE_S, PAUSE_S, PROOF_S, REPORTING_S, ROUTINE_S, SUSPECT_S
 from hamgr.nodes.verdict import Facts, Verdict, is_missed_by_majority
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of, unknown_member
 from hamgr.store.values import Change, Snapshot
@@ -241,6 +241,15 @@ class NodeObservations:
         signs = self.read_signs(node)
         is_distant = self._hearing is not None and self._hearing.is_distant(node)
         return signs.unheard_s < SUSPECT_S if is_distant else signs.is_beating
+
+    def is_cut_off(self, node: str) -> bool:
+        """Whether a member and this daemon do not reach each other. Of its own node: whether it reaches no other."""
+        if self._hearing is None or node not in self.members:
+            return False
+        if node == self._hearing.node:
+            return len(self.members) > 1 and self._hearing.measure_isolation_s() >= PROOF_S
+        signs = self.read_signs(node)
+        return signs.unheard_s >= PROOF_S and signs.is_hamgrd_port_silent
 
     def list_unheard(self) -> set[str]:
         """Return the nodes whose hamgrd has fallen silent without a goodbye. From any thread."""

@@ -300,7 +300,7 @@ _TAINTS = {
     ),
     "taint-until-back": _rule(
         "The taint stays until the node is back.",
-        ("protect/failover/taints", " or self._is_up(node)]", " or True]"),
+        ("protect/failover/taints", " and self._is_up(node)]", "]"),
         scenario="guards/node-without-disks-crashes",
         audit="early-untaint",
     ),

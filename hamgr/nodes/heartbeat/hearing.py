@@ -62,6 +62,7 @@ class Hearing:
 
         only_members_vote: where daemons are few on purpose, nodes without one must not count against a majority.
         """
+        self.node = node
         self._only_members_vote = only_members_vote
         self._greeted_at: Mapping[tuple[str, str], float] = {}
         self._me = Heartbeat(node, id, boot_id, incarnation, 0, address)
@@ -268,6 +269,11 @@ class Hearing:
         with self._lock:
             beats = (each.beat for each in self._list_current())
             return {beat.node: beat.silent.get(node, 0.0) for beat in beats if beat.node != node}
+
+    def measure_isolation_s(self) -> float:
+        """Return for how long this member has missed each of its peers, or been missed by it."""
+        reports = self.list_reports(self._me.node)
+        return min((max(silent_s, reports.get(node, 0.0)) for node, silent_s in self.silences().items()), default=0.0)
 
     def list_missed_by_others(self) -> set[str]:
         """Return the peers that another member misses now. The leader may be that one."""

@@ -106,12 +106,10 @@ class TaintSweeper:
         """Return the tainted nodes that are up, and that no fence needs to keep closed any more."""
         if not self.list_tainted():
             return []
-        pending = [each for each in records if each.outcome is Outcome.PENDING]
+        pending = (each for each in records if each.outcome is Outcome.PENDING)
         busy = {each.target.node for each in pending if find_reopening(each) is None}
-        reopened = {each.target.node for each in pending} - busy
         busy.update(new, self._list_avoided(records))
-        free = (node for node in self.list_tainted() if name_of(node) not in busy)
-        return [node for node in free if name_of(node) in reopened or self._is_up(node)]
+        return [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
 
     def _list_avoided(self, records: Sequence[FenceRecord]) -> Iterator[str]:
         """Yield the sick nodes that must stay closed, because kube-scheduler has yet to see a replacement."""

@@ -153,3 +153,13 @@ def test_the_daemon_of_a_rebooted_node_is_not_charged_with_the_silence_since_the
         hearing.listened(now)
     assert hearing.measure_process_silence_s("n2", "crashed") == 20
     assert hearing.measure_process_silence_s("n2", "rebooted") == 0
+
+
+def test_a_member_that_hears_its_peers_is_isolated_if_all_of_them_miss_it():
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    for number, missed_by in enumerate((["n2"], ["n2", "n3"]), 1):
+        for node in ("n2", "n3"):
+            missed = {"n1": 9.0} if node in missed_by else {}
+            hearing.note(Heartbeat(node, "id", "boot", 1, number, "there:1", missed), 1)
+        hearing.listened(1)
+        assert hearing.measure_isolation_s() == (9 if len(missed_by) == 2 else 0)
