@@ -45,7 +45,7 @@ def find_parts(store: Store, reference: str) -> Parts | None:
         return f"/{workload}".endswith(ending) and is_in_given_namespace(workload)
 
     status = published(store)
-    if status.has_only_workloads or not status.resources or any(is_meant(each.id) for each in status.protected):
+    if status.has_only_workloads or any(is_meant(each.id) for each in status.protected):
         return None
     cib = read_live(store).cib()
     sources = {base_of(each.id): "/".join(source) for each in primitives(cib) if (source := source_of(each))}

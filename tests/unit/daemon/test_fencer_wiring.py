@@ -16,6 +16,8 @@ from hamgr.fencing.fencer.records import FenceRecord, Target
 from hamgr.fencing.fencer.runner import Run
 from hamgr.fencing.fencer.seen import Isolation
 from hamgr.fencing.fencer.topology import FencingConfig, LevelConfig
+from hamgr.nodes.probes import Probes
+from hamgr.nodes.samples import SampleLog
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.membership import MemberInfo
 from hamgr.store.values import Entry
@@ -47,7 +49,11 @@ def wired(store: ScriptedStore, *, confirmed: bool = True) -> Fencer:
     """A fencer as hamgrd makes it. Its `kube` is nothing but the gate that it is behind."""
     sight = SimpleNamespace(kube=SimpleNamespace(behind=lambda gate: gate), cache=SimpleNamespace())
     factory = _FencerFactory(
-        SimpleNamespace(cluster="t", node="n2", fence_agents=FenceAgentsSection()), store, sight, None
+        SimpleNamespace(cluster="t", node="n2", fence_agents=FenceAgentsSection()),
+        store,
+        sight,
+        None,
+        Probes("n2", SampleLog(), None),
     )  # type: ignore[arg-type]
     return factory(
         FencingConfig(),

@@ -19,6 +19,7 @@ class Pool(SetDay):
     """n1, n2 and n3 run hamgrd in the zones a, b and c. Zonal disks are in a and b."""
 
     observe_nodes, crash = ProtectedWorld.observe_nodes, ProtectedWorld.crash
+    describe_node = ProtectedWorld.describe_node
 
     def __init__(self, nodes="", *, is_zonal=True, is_light=True):
         self.kube, self.silent = FilledCache(), {}
