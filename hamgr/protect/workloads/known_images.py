@@ -89,7 +89,7 @@ ENGINES = (
         POSTGRES,
         names=(
             "postgres(ql)?|pgsql|postgis|pgvector|pgvecto|pgrouting|pgduckdb|pgautoupgrade|timescaledb"
-            "|paradedb|citus|spilo"
+            "|paradedb|citus|spilo|pgroonga"
         ),
         programs="postgres|postmaster|pg_ctl|run-postgresql",
         port=5432,
@@ -105,8 +105,8 @@ ENGINES = (
     ),
     Engine(
         REDIS,
-        names="redis(earch|graph|mod|timeseries)?|rejson|valkey|keydb|redict|falkordb",
-        programs="(redis|redis-stack|valkey|keydb|redict)-server",
+        names="redis(earch|graph|mod|timeseries)?|rejson|valkey|keydb|redict|falkordb|dragonfly",
+        programs="(redis|redis-stack|valkey|keydb|redict)-server|dragonfly",
         port=6379,
         other_ports=(8001,),
         question="CONFIG GET dir",

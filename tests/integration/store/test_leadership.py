@@ -221,11 +221,12 @@ def test_a_put_on_a_lost_lease_is_told_apart(store: Store) -> None:
 def test_no_write_after_the_local_deadline(store: Store) -> None:
     clock = SteppedClock()
     leadership = leading(store, ttl_s=5, margin_s=1.0, clock=clock)
-    clock.ahead = 4.1
+    grace_s = store.grace_s(leadership._lease)  # a store that answers slowly extends the lease itself too
+    clock.ahead = 4.1 + grace_s
     assert not leadership.valid()
     with pytest.raises(Deposed, match="has not renewed its leadership in time"):
         leadership.fenced_txn(puts={"state/x": 1})
-    with pytest.raises(Deposed, match="ran out after 4 s: it was paused, or too busy"):
+    with pytest.raises(Deposed, match=f"ran out after {4 + grace_s:g} s: it was paused, or too busy"):
         leadership.renew()
     assert store.read("state/").values == {}
 

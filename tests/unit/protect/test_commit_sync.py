@@ -290,6 +290,7 @@ REDIS_FILE = {"/etc/redis.conf": "# appendonly no\nappendonly yes\nappendfsync a
         ("valkey/valkey:8.1", {}, "appendonly=no in its defaults"),
         ("valkey/valkey:8.1", {"args": ["valkey-server", *SYNCED]}, ""),
         ("eqalpha/keydb", {}, "appendonly=no in its defaults"),
+        ("docker.dragonflydb.io/dragonflydb/dragonfly", {}, "appendonly=no in its defaults"),
         ("redis/redis-stack-server:7.4.0-v3", {}, "appendonly=no in its defaults"),
         ("redis/redis-stack-server:7.4.0-v3", {"env": {"REDIS_ARGS": " ".join(SYNCED)}}, ""),
         ("shop/store:1", {"args": ["redis-server", "--appendonly", "no"]}, "appendonly=no in its arguments"),

@@ -88,6 +88,7 @@ def shell(script):
         ("postgis/postgis:17-3.5", PG, OUTSIDE),
         ("pgvector/pgvector:pg16", f"{PG}/data", FINE),
         ("pgvector/pgvector:pg16", PG, OUTSIDE),
+        ("groonga/pgroonga:3.2.4-alpine-16", "/backup", OUTSIDE),
         ("pgvector/pgvector:0.8.1-pg18-trixie", PG, FINE),
         ("ankane/pgvector:v0.5.1", f"{PG}/data", OUTSIDE),
         ("timescale/timescaledb:2.17.2-pg17", f"{PG}/data", FINE),
