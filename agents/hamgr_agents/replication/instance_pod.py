@@ -20,7 +20,7 @@ from hamgr.kube.server_container import find_server_container, list_server_optio
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.server_command import explain_dropped_arguments, list_words
-from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
+from hamgr_agents.replication.settings import INIT_FILE, at_start, choose_threads, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
 from hamgr_agents.replication.versions import RANGES, SUPPORTED
 from hamgr_agents.template_history import PREPARE
@@ -85,7 +85,7 @@ class Server:
     port: int = 3306
     copy_port: int = 4444
     log: str = "mysql-bin"
-    threads: int = 4
+    threads: int | None = None  # None: by the container's memory limit
     container: str = ""  # name of the server's; empty: the first that writes to a claim
     tls: str = ""
     trusts_creators: bool = True
@@ -97,8 +97,9 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     spec = made["spec"]
     main = _container(spec, server.container)
     data = find_data_directory(spec, server.container)
+    threads = choose_threads(_read_memory_limit(main)) if server.threads is None else server.threads
     arguments = server_arguments(
-        instance.number, data, log=server.log, threads=server.threads, trusts_creators=server.trusts_creators
+        instance.number, data, log=server.log, threads=threads, trusts_creators=server.trusts_creators
     )
     arguments += (f"{_REPORT_USER}{server.replica.user}",)
     if server.tls:
@@ -225,6 +226,17 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
     """Arguments of a server whose certificates are in this folder."""
     files = {"ssl-ca": "ca.crt", "ssl-cert": "tls.crt", "ssl-key": "tls.key"}
     return tuple(f"--{name}={folder}/{file}" for name, file in files.items())
+
+
+def _read_memory_limit(main: Obj) -> int | None:
+    if (limit := ((main.get("resources") or {}).get("limits") or {}).get("memory")) is None:
+        return None
+    from kubernetes.utils.quantity import parse_quantity
+
+    try:
+        return int(parse_quantity(limit))  # type: ignore[no-untyped-call]
+    except ValueError as error:
+        raise TemplateError(f"container {main['name']} has an invalid amount of memory: {error}") from error
 
 
 def _donor_resources(main: Obj) -> Obj:

@@ -12,6 +12,11 @@ _FOR_EVER_MS = 18446744073709551615
 UNSYNCED = 9973
 """The sync_relay_log of a replica that need not sync: near the default, and unlikely from a DBA. See `relay_log`."""
 
+MOST_THREADS = 128
+"""A replica needs more threads than the primary has writers, or it commits smaller groups and falls behind."""
+_BYTES_PER_THREAD = 8 * 2**20  # of the memory limit; a thread uses up to 0.6 MB, besides one large event
+_FEWEST_THREADS = 4
+
 INIT_FILE = "hamgr-init.sql"
 """In the data directory: it has `at_start`, which a server runs before it lets anybody in."""
 NOT_DATABASES = ("hamgr-saved", "hamgr-incoming", "lost+found")
@@ -81,8 +86,15 @@ def report_host(number: int) -> str:
     return f"hamgr-instance-{number}"
 
 
+def choose_threads(memory_limit: int | None) -> int:
+    """Return the default number of applying threads for a container with this limit in bytes."""
+    if memory_limit is None:
+        return MOST_THREADS
+    return max(_FEWEST_THREADS, min(memory_limit // _BYTES_PER_THREAD, MOST_THREADS))
+
+
 def server_arguments(
-    number: int, data: str, *, log: str = "mysql-bin", threads: int = 4, trusts_creators: bool = True
+    number: int, data: str, *, log: str = "mysql-bin", threads: int = MOST_THREADS, trusts_creators: bool = True
 ) -> tuple[str, ...]:
     """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
@@ -119,7 +131,7 @@ def server_settings(number: int = 0, data: str = "", log: str = "", threads: int
         "slave-exec-mode": "STRICT",
         "replicate-events-marked-for-skip": "REPLICATE",
         "slave-parallel-threads": threads,
-        "slave-parallel-mode": "optimistic",
+        "slave-parallel-mode": "aggressive",  # optimistic applies writes to hot rows one by one
         "slave-net-timeout": 4,  # a dead master is noticed before: who is connecting anew takes a second to stop
         "rpl-semi-sync-master-enabled": 0,
         "rpl-semi-sync-slave-enabled": 0,  # until the init file runs: see `versions`

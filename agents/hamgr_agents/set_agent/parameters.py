@@ -82,7 +82,12 @@ SET_PARAMETERS = (
         type="boolean",
         default="true",
     ),
-    Parameter("replica_threads", "Threads that apply transactions on a replica", type="integer", default="4"),
+    Parameter(
+        "replica_threads",
+        "Threads that apply transactions on a replica. Default: 128, but at most one for each 8 MiB of the server's "
+        "memory limit.",
+        type="integer",
+    ),
     Parameter("copy_port", "Port on which an instance serves copies of its data", type="integer", default="4444"),
     Parameter(
         "on_divergence",

@@ -45,7 +45,7 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     if len(users := list(filter(is_ready, users))) != 1 or LABEL_INSTANCE in labels_of(pod := users[0]):
         return ActionResult(Ocf.OK)
     params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
-    params |= {name: ctx.text(name) for name in ("log_bin", "replica_threads", "container")}
+    params |= {name: ctx.text(name) for name in ("log_bin", "container")}
     try:
         return judge_pod(agent.login(ctx, pod), pod["spec"], params)
     except (KubeError, KeyError, ValueError) as error:

@@ -63,7 +63,8 @@ def describe_changes(session: Session, variables: Variables, data: str, params: 
 
 
 def _list_forced(variables: Variables, data: str, params: Mapping[str, str]) -> Iterator[str]:
-    settings = server_settings(0, data, threads=int(params.get("replica_threads", 4)))
+    settings = server_settings(0, data)
+    del settings["slave-parallel-threads"]  # it depends on the memory limit, and a single server applies nothing
     forced = {name.removeprefix("loose-").replace("-", "_"): value for name, value in settings.items()}
     forced |= _SET_AFTER_START | ({"sync_relay_log": UNSYNCED} if params.get("sync_relay_log") == "false" else {})
     if variables["log_bin"] != "ON":

@@ -134,7 +134,7 @@ class InstanceStart(SetAccess):
             port=port_of(ctx),
             copy_port=copy_port_of(ctx),
             log=ctx.text("log_bin"),
-            threads=ctx.integer("replica_threads") or 0,
+            threads=ctx.integer("replica_threads"),
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
             trusts_creators=ctx.flag("trust_function_creators"),

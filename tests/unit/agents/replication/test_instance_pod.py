@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
 from dataclasses import replace
 from typing import Any
 
@@ -190,3 +191,13 @@ def test_an_image_that_the_init_container_refused_can_be_rolled_back(key, code, 
     (prepare,) = wanted["spec"]["initContainers"]
     status = {"name": prepare["name"], "containerID": "c", key: {"terminated": {"exitCode": code}}}
     assert has_run_image({"status": {"initContainerStatuses": [status]}}, wanted, {prepare["image"]}) is has_run
+
+
+@pytest.mark.parametrize(
+    ("limit", "chosen", "threads"), [("", None, 128), ("4Gi", None, 128), ("256Mi", None, 32), ("256Mi", 0, 0)]
+)
+def test_a_small_memory_limit_gets_fewer_threads(limit, chosen, threads):
+    template = deepcopy(TEMPLATE)
+    template["spec"]["containers"][0]["resources"] = {"limits": {"memory": limit} if limit else {}}
+    made = with_instance(template, Instance(1), replace(SERVER, threads=chosen))
+    assert f"--slave-parallel-threads={threads}" in made["spec"]["containers"][0]["args"]
