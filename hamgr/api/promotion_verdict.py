@@ -26,13 +26,17 @@ _HEADLINES = {
     _Loss.POSSIBLE: "Acknowledged writes may be missing",
 }
 
+_UNSEEN = " This covers the binary log. hamgr cannot vouch for writes that bypassed it, as with sql_log_bin=0."
+
 
 def judge_promotions(promotions: Sequence[Numbered], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """Return the verdict, and whether it excludes a loss. readings: all events `old_primary_read`, oldest first."""
     judged = [_judge(promotion, [each for at, each in readings if at > number]) for number, promotion in promotions]
     worst = max(loss for loss, _ in judged)
     reasons = [reason for loss, reason in judged if loss is worst or loss is not _Loss.EXCLUDED]
-    return f"{_HEADLINES[worst]}: {'; '.join(reasons)}.", worst is _Loss.EXCLUDED
+    changes_server = any(each.data.get("failover") or each.reason.startswith("promoted ") for _, each in promotions)
+    scope = _UNSEEN if changes_server and worst is _Loss.EXCLUDED else ""
+    return f"{_HEADLINES[worst]}: {'; '.join(reasons)}.{scope}", worst is _Loss.EXCLUDED
 
 
 def _judge(promotion: Event, readings: Sequence[Event]) -> tuple[_Loss, str]:

@@ -131,7 +131,7 @@ def _give_way_if_damaged(group: Group, record: SetRecord) -> None:
         seen = group.look_at(number)
         is_whole = seen.replication is not None and not why_not_promotable(seen, record, number)
         is_synced = not may_have_lost_relay_log(group, record, number, seen) and group.has_its_disk(record, number)
-        return is_whole and is_synced and not (group.stray_writes(number) or group.damage(number))
+        return is_whole and is_synced and not (_why_unequal(group, record, number) or group.damage(number))
 
     armed = [n for n in group.others() if n in record.armed and n not in group.lost and n not in record.excluded]
     heirs = [number for number, found in each_at_once(is_heir, armed).items() if found is True]
@@ -335,7 +335,7 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     filtered = own.why_no_copy(had_filter=True) if own.filters() or group.me in record.incomplete else ""
     if filtered and not accepted_by:
         raise Refused(f"{name} is not promoted: {filtered}", master)
-    flaw = group.stray_writes(group.me) or find_disqualifying_damage(group, group.me, master)
+    flaw = _why_unequal(group, record, group.me) or find_disqualifying_damage(group, group.me, master)
     if flaw and not accepted_by:
         raise Refused(f"{name} is not promoted: {flaw}", master)
     is_relief = handover is None and bool(find_disqualifying_damage(group, master, group.me))
@@ -666,8 +666,13 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
     if unapplied is not None:  # others may have all of that, and be promoted
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied, seen.state)
     stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
-    trouble = why_not_promotable(seen, record, number) or group.stray_writes(number)
+    trouble = why_not_promotable(seen, record, number) or _why_unequal(group, record, number)
     return Heard(group.names[number], seen.has(), trouble, is_errant, stuck_at, seen.state)
+
+
+def _why_unequal(group: Group, record: SetRecord, number: int) -> str:
+    """Return why a replica's data may differ from the master's although their GTIDs agree, or an empty string."""
+    return group.stray_writes(number) or record.describe_difference(number)
 
 
 def why_not_promotable(seen: Seen, record: SetRecord, number: int) -> str:

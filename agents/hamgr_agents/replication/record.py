@@ -12,7 +12,7 @@ acknowledged to from the first moment by those that still follow it since it was
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -25,6 +25,7 @@ LOST = RECORD_LOST
 
 DISK_ONLY = "the set has `failover: disk`"
 UNGUARDED = "the primary's commit guard is not connected"
+DIFFERENT = "no replica is known to have the same data"
 
 Copies = Mapping[int, tuple[str, str]]
 """For each instance, which copy of the data is meant: its disk, and by which order it was made."""
@@ -49,6 +50,19 @@ class Exclusion:
 
     def applies_to(self, disk: str, seed: str) -> bool:
         """Return whether an instance with this disk and reseed request still has the excluded copy."""
+        return _is_same_copy((self.disk, self.seed), disk, seed)
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """How a copy of the data differs from the master's. is_lasting: until it is replaced. disk, seed: see `Copies`."""
+
+    disk: str
+    seed: str
+    text: str
+    is_lasting: bool
+
+    def applies_to(self, disk: str, seed: str) -> bool:
         return _is_same_copy((self.disk, self.seed), disk, seed)
 
 
@@ -99,9 +113,19 @@ class SetRecord:
     unsynced: frozenset[int] = frozenset()  # who may have acknowledged what was not on its disk: see `relay_log`
     unconfirmed: int = 0  # `view.count_unconfirmed` of the primary when a replica last had all of those commits
     unguarded: bool = False  # the primary's last monitor found no commit guard
+    differences: Mapping[int, Difference] = field(default_factory=dict)  # replicas that only an order may promote
+
+    def describe_difference(self, number: int) -> str:
+        return self.differences[number].text if number in self.differences else ""
+
+    def with_difference(self, number: int, found: Difference | None) -> SetRecord:
+        others = {n: each for n, each in self.differences.items() if n != number}
+        return replace(self, differences=others if found is None else others | {number: found})
 
     def why_by_disk(self, *, disk_only: bool) -> str:
         """Return why a failover needs the primary's disk although a replica may have every confirmed write, or ""."""
+        if self.armed and self.armed.issubset(self.differences):
+            return DIFFERENT
         if disk_only:
             return DISK_ONLY
         return UNGUARDED if self.unguarded else ""
@@ -151,6 +175,7 @@ class SetRecord:
             incomplete=self.incomplete,
             excluded=self.excluded,
             unsynced=self.unsynced,
+            differences=self.differences,
         )
 
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
@@ -215,6 +240,8 @@ class SetRecord:
         if master in self.excluded:  # the set changes its history: the new mark tells who shares that
             excluded, ceilings = {n: each for n, each in excluded.items() if each.cause is not Cause.DIVERGED}, {}
         new = replace(new, excluded=excluded, ceilings=ceilings, unsynced=self.unsynced)
+        if master not in self.differences:  # otherwise its data are the set's from now on
+            new = replace(new, differences=self.differences)
         return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=self.unrelated)
 
     def gone_back_to(self, number: int, copies: Copies) -> SetRecord:
@@ -316,6 +343,7 @@ class SetRecord:
             "unsynced": sorted(self.unsynced),
             "unconfirmed": self.unconfirmed,
             "unguarded": self.unguarded,
+            "differences": {str(n): list(astuple(each)) for n, each in sorted(self.differences.items())},
             "reached": str(self.reached),
             "anew": self.anew,
             "handover": (
@@ -374,6 +402,10 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             mark=int(value.get("mark") or 0),
             reached=writers(value.get("reached") or ""),
             unconfirmed=int(value.get("unconfirmed") or 0),
+            differences={
+                int(n): Difference(str(disk), str(seed), str(text), is_lasting is True)
+                for n, (disk, seed, text, is_lasting) in (value.get("differences") or {}).items()
+            },
             unguarded=bool(value.get("unguarded")),
             unsynced=frozenset(int(n) for n in value.get("unsynced") or []),
             anew=bool(value.get("anew")),

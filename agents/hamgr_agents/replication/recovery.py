@@ -11,7 +11,7 @@ from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
 
 from hamgr_agents.replication.gtid import Position, Writers, highest
-from hamgr_agents.replication.record import DISK_ONLY, LOST, UNGUARDED, SetRecord
+from hamgr_agents.replication.record import DIFFERENT, DISK_ONLY, LOST, UNGUARDED, SetRecord
 from hamgr_agents.replication.view import Seen
 
 IF_LOST = "Only if that is lost permanently"
@@ -81,6 +81,9 @@ def judge(
     better, keeps = _furthest(heard), own.has if own.stuck_at is None else own.stuck_at
     if own.trouble:
         told = f"{own.name} is not promoted: {own.trouble}"
+        if not accepted_by and better is None and me in record.differences:
+            way_out = f"{order or loss_order()} promotes it anyway, and loses that difference"
+            return Refuse(f"{told}. If the primary's disk cannot move, {way_out}")
         if not accepted_by:
             return Refuse(told, better)
         if better is not None and heard[better].has and heard[better].has.covers(keeps):
@@ -195,7 +198,7 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     if record.master is None or record.master in heard:
         return ""
     master = missing.get(record.master, f"instance {record.master}")
-    if record.alone in (LOST, DISK_ONLY, UNGUARDED):
+    if record.alone in (LOST, DIFFERENT, DISK_ONLY, UNGUARDED):
         return f"waiting for the disk of {master}, since {record.alone}"
     if record.alone:
         told = f"waiting for the disk of {master}, which may hold the only copy of acknowledged rows"

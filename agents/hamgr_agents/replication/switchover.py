@@ -70,7 +70,7 @@ def _find_obstacle_on_successor(group: Group, number: int, catch_up_s: float) ->
         seen = look(session)
         cause = find_break(group, record, number, seen)
         doubt = explain(cause, group.name(number)) if cause else why_position_is_unreliable(record, seen)
-        if why := why_not_promotable(seen, record, number) or doubt:
+        if why := why_not_promotable(seen, record, number) or doubt or record.describe_difference(number):
             return why
         if (why := why_unsupported(seen.version)) and not why_unsupported(group.look_at(group.me).version):
             return why

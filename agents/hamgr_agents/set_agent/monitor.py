@@ -56,6 +56,7 @@ from hamgr_agents.set_agent.attributes import (
     write_attributes,
 )
 from hamgr_agents.set_agent.audit import InstanceAudit
+from hamgr_agents.set_agent.differences import ReplicaDifferences
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.roles import InstanceRoles
 from hamgr_agents.set_agent.start import InstanceStart
@@ -66,7 +67,7 @@ _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on 
 _HOUR_S = 3600.0
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, StrayWrites):
+class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, StrayWrites, ReplicaDifferences):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -237,6 +238,8 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
             state = self._end_late_clients(ctx, group, record, tend_replica(group, self._since))
             if ctx.interval_ms and record.master != group.me:
                 state = self._end_misrouted_clients(ctx, group, state)
+            state, differences = self._compare_with_primary(ctx, group, record, state)
+            findings += differences
         except Unavailable:  # nothing can be said then
             raise
         except (SetBack, Damaged) as error:  # while it has the role, no order and no replica could take that

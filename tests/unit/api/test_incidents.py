@@ -300,7 +300,11 @@ def test_a_promoted_instance_is_replaced_by_another(more, data):
     [
         (None, "Not confirmed yet: db:1 has every write that a replica confirmed"),
         (("db:0@4", 0), "Not confirmed yet"),
-        (("db:0@2", 0), "No acknowledged write was lost: the disk of db:0 had no transaction that db:1 lacks."),
+        (
+            ("db:0@2", 0),
+            "No acknowledged write was lost: the disk of db:0 had no transaction that db:1 lacks. "
+            "This covers the binary log. hamgr cannot vouch for writes that bypassed it, as with sql_log_bin=0.",
+        ),
         (("db:0@2", 90), "A loss cannot be excluded: 90 transactions of db:0 did not reach db:1."),
     ],
 )

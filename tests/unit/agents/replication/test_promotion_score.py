@@ -288,7 +288,7 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     monkeypatch.setattr(
         "hamgr_agents.set_agent.divergence.ledger_entry", Mock(side_effect=[None, TimeoutError(), entry])
     )
-    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
     monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
@@ -315,7 +315,7 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
         monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
-    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
     monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     assert [monitor(0), monitor(100)] == [(None, False), ("diverged-0-2-7", True)]
@@ -367,7 +367,7 @@ def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, ord
         monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("purged", stranded=True))
-    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
     monkeypatch.setattr(agent, "_running", lambda *_: iter(()))
     monkeypatch.setattr(agent, "_read_marks", lambda *_: ("data", Marks(stray_writes="a foreign server")))
     ctx = ActionContext("db", "n2", instance="db:1", interval_ms=1000, meta={"order_reseed": order})
