@@ -44,10 +44,11 @@ class ActionAudits:
     blind: the times in which news were kept from hamgr. blows: as in `Witness`. All three grow during the schedule.
     """
 
-    def __init__(self, cluster, blows, maintenance, blind):
+    def __init__(self, cluster, truth, blows, maintenance, blind):
         self._world = cluster.sandbox
         self._api = cluster.sandbox.api
         self._store = cluster.store_log
+        self._truth = truth
         self._blows = blows
         self._maintenance = maintenance
         self._blind = blind
@@ -251,10 +252,8 @@ class ActionAudits:
 
     def _list_members(self, at):
         """A node that was deleted is no sign of a broken network."""
-        deleted = {name_of(event.old) for event in self._api.history[NODES] if event.new is None}
-        deleted -= {name_of(node) for node in self._api.storage.items(NODES)}  # its kubelet has registered it again
         joined = (name for name, machine in self._world.machines.items() if machine.silences[0][0] < at)
-        return [name for name in joined if name not in deleted]
+        return [name for name in joined if not self._truth.was_deleted(name, at)]
 
     def _was_fenced(self, node, at):
         fences = (each for each in self._store.fences.values() if each.target.node == node and each.fenced_whole_node)

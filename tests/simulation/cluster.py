@@ -69,7 +69,7 @@ class SimulatedCluster(CampaignCluster):
         self.profile, self._nodes, self._next_names = "light", nodes, iter([f"n{nodes + 1}"])
         self._api, self._beside, self._begun = self.sandbox.api, ThreadPoolExecutor(), []
         self.store_log = StoreLog(self._api)
-        kubectl = Kubectl(self._api)
+        kubectl = Kubectl(self.sandbox)
         self.kubectl, self.run_shell, self.statuses, self._waiters = kubectl.run, kubectl.run_shell, [], []
         self._api.listeners["/configmaps"].append(self._note_status)
         for kind in (PODS, NODES, ATTACHMENTS):

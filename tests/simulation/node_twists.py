@@ -71,11 +71,13 @@ class NodeTwists:
     def _stop_api_server(self, for_s):
         plane = self._world.plane
         self._world.freeze("apiserver")
+        self._world.is_api_stopped = True
         time.sleep(min(for_s, _RENEW_DEADLINE_S))
         if for_s > _RENEW_DEADLINE_S:
             plane.stop_controllers()
             time.sleep(for_s - _RENEW_DEADLINE_S)
             plane.start_controllers()
+        self._world.is_api_stopped = False
         self._world.thaw("apiserver")
 
 

@@ -6,18 +6,18 @@ from contextlib import ExitStack
 from fixtures.protected_campaign.play import STAYS_DOWN, Play
 from fixtures.protected_campaign.schedules import SLOW_START_S, Case, Order, Schedule
 
-from hamgr.cli.incident import read_incidents
 from simulation import kernel
 from simulation.action_audits import ActionAudits
-from simulation.report_audits import Reports
-from simulation.stop_audits import audit_blows, was_isolated
+from simulation.delay_audits import DelayAudits, describe_reasons
+from simulation.report_audits import Reports, move_to_true_time
+from simulation.stop_audits import StopAudits
+from simulation.truth import Truth
 from simulation.twists import SimulatedTwists
 from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
 _SETTLE_S, _REPORT_S = 20, 15
 _LATE_NEWS_S = 1.0  # until hamgr has received what a twist kept from it
-_FAILOVER_S, _CLOUD_FAILOVER_S = 15, 40  # generous times of an ordinary failover
 
 
 def reduce_to_stage(schedule):
@@ -50,9 +50,16 @@ class SimulatedPlay(Play):
 
     def run_from_stage(self):
         cluster, schedule = self._cluster, self._schedule
-        self.witness.audits = ActionAudits(cluster, self.witness.blows, self._twists.maintenance, self._twists.blind)
+        self._truth = truth = Truth(cluster, schedule)
+        self._stops, self._delays = StopAudits(truth, schedule), DelayAudits(cluster, truth, self._twists.holds)
+        blows, twists = self.witness.blows, self._twists
+        self.witness.audits = ActionAudits(cluster, truth, blows, twists.maintenance, twists.blind)
         names = (each.id.rpartition("/")[2] for each in cluster.status().protected if f"/{_PREFIX}-" in each.id)
         self._others = [WatchedProtectedWorkload(cluster, name, Case("Recreate")) for name in names]
+        for each in (*self._servers, *self._others):
+            each.truth = truth
+        for each in self._workloads:
+            each.delays = self._delays
         for each in self._others:
             each.start_client()
         self._start_clients(ExitStack())
@@ -64,10 +71,10 @@ class SimulatedPlay(Play):
         ended_at = max([ended_at, *(gap.ended + _LATE_NEWS_S for gap in self._twists.blind)])
         cluster.within(_REPORT_S, lambda: cluster.statuses[-1][0] > ended_at)  # or an old status would pass for whole
         self._await_true_status()
-        self._audit(time.time(), _CLOUD_FAILOVER_S if schedule.is_cloud else _FAILOVER_S)
-        self.found += audit_blows(self.witness.blows, schedule)
+        self._audit(time.time(), None)
+        self.found += self._stops.audit(blows)
         self.found += self.witness.audits.finish()
-        incidents = read_incidents(cluster.read_published())
+        incidents = self._read_incidents()
         for each in self._others:
             self.found += self._audit_reports(each, incidents)
 
@@ -85,17 +92,22 @@ class SimulatedPlay(Play):
     def _measure_excused_s(self):
         slow_s = max((case.start_s for case in self._schedule.cases if case.start_s >= SLOW_START_S), default=0)
         starts = 1 + self._twists.moves + bool(self._fault.struck_twice)
-        return self._twists.forbidden_s + starts * slow_s
+        return sum(each.took_s for each in self._twists.holds) + self._truth.blameless_s + starts * slow_s
 
     def _is_wrecked(self, workload):
         return False
 
-    def _has_node_stayed_healthy(self):
-        """`audit_blows` judges the fence of a node that looked partitioned."""
-        return super()._has_node_stayed_healthy() and not self._has_fenced_isolated_node()
+    def _read_incidents(self):
+        machines = self._cluster.sandbox.machines.values()
+        skews = sorted({0.0, *(each.measure_skew_s(at) for each in machines for at, _ in each.clock_steps)})
+        downtimes = {each.id: each.downtimes for each in (*self._workloads, *self._others)}
+        return [move_to_true_time(each, skews, downtimes) for each in super()._read_incidents()]
 
-    def _has_fenced_isolated_node(self):
-        return any(was_isolated(each, self._schedule) for each in self.witness.blows)
+    def _audit_against_twin(self, workload, gap, twin_gap, failover_s):
+        hasty_at = self._stops.list_hasty(workload, self.witness.blows)
+        if reasons := self._delays.sum_reasons(workload, hasty_at):
+            self.summary.append(f"only the twin of {workload.name} served for {describe_reasons(reasons)}")
+        return self._delays.audit(workload, hasty_at)
 
     def _audit_against_witness(self, workload, gap, acts, incidents):
         return self._audit_reports(workload, incidents)
@@ -106,5 +118,5 @@ class SimulatedPlay(Play):
         for each in workload.downtimes:
             self._note(f"no server of {workload.name} works for {each.ended - each.began:.1f} s", each.began)
         yield from reports.audit_outages([outage for each in incidents for outage in each.outages])
-        yield from reports.audit_statuses(self._has_fenced_isolated_node())
+        yield from reports.audit_statuses()
         yield from reports.audit_all_clears(self.witness.alerts)

@@ -1,13 +1,14 @@
 """Audits hamgr's reports against the model's truth, in the manner of `fixtures.failover_audits`."""
 
 import re
+from dataclasses import replace
 from itertools import pairwise
 from math import inf
 
 from fixtures.failover_audits import UNDERSTATED, Gap, list_times
 
 from hamgr.api.codes import NODE_UNHEARD
-from hamgr.api.incident import seconds
+from hamgr.api.incident import seconds, text_of
 
 UNRECORDED, OVERSTATED, STILL_OPEN = "outage-unrecorded", "outage-overstated", "outage-still-open"
 SHRUNK = "outage-shrunk"
@@ -16,8 +17,6 @@ FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-cle
 _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
-_VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
-_OLD_LEASE_S = 25.0  # of a Lease without a renewal, until that alone makes a node lost
 _PUBLISHED_S = 2.5  # from the end of an outage to the next status
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
@@ -26,10 +25,25 @@ def _overlap_s(first, second):
     return max(0.0, min(first.ended, second.ended) - max(first.began, second.began))
 
 
-def _is_ok(status, workload):
-    """A node that the leader has not heard yet casts doubt only on its own workloads."""
-    is_unheard = any(each.code == NODE_UNHEARD and each.node in workload.nodes for each in status.notices)
-    return bool(workload.ready) and not status.found and not is_unheard
+def _is_ok(status, workload, node):
+    """Only a finding about the workload or about the node of its last server is a warning of its outage."""
+    findings = (*status.found, *(each for each in status.notices if each.code == NODE_UNHEARD))
+    is_doubted = any(each.resource == workload.id or each.node in (node, *workload.nodes) for each in findings)
+    return bool(workload.ready) and not is_doubted
+
+
+def move_to_true_time(incident, skews, downtimes):
+    """Shift each outage by the error of one of the clocks, so that it ends with a real one. Its length stays."""
+
+    def move(outage):
+        if not outage.until:
+            return outage
+        since, until = seconds(outage.since), seconds(outage.until)
+        ends = [each.ended for each in downtimes.get(outage.resource, ())]
+        skew_s = min(skews, key=lambda each: min((abs(until - each - end) for end in ends), default=abs(each)))
+        return replace(outage, since=text_of(since - skew_s), until=text_of(until - skew_s))
+
+    return replace(incident, outages=tuple(map(move, incident.outages)))
 
 
 class Reports:
@@ -82,11 +96,9 @@ class Reports:
         took_s, blind_s = downtime.ended - downtime.began, sum(each.took_s for each in self._blind)
         near = Gap(downtime.began, downtime.ended + _NOTICE_S + blind_s)
         fact = f"{self._name} was down from {self._format(downtime)}"
-        if downtime.last is downtime.next and took_s < _VERDICT_S + self._unseen_s + blind_s:
-            return
-        if downtime.last is downtime.next and self._has_only_a_new_lease(downtime):
-            return
         if not any(_overlap_s(span, near) for span, _ in spans):
+            if downtime.last is downtime.next and downtime.overdue_s <= _EDGE_S + blind_s:
+                return
             least = (span for span, is_upper_bound in spans if not is_upper_bound)  # rounding can shorten them to 0 s
             touches = any(span.began < near.ended and near.began < span.ended + _ROUNDING_S for span in least)
             if took_s > 1 and not touches and not self._has_warned_instead(downtime):
@@ -96,20 +108,6 @@ class Reports:
         said_s = sum(span.took_s for span, _ in own) + self._measure_hidden_s(downtime)
         if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
-
-    def _has_only_a_new_lease(self, downtime):
-        """A leader that has never heard a node cannot tell its silence from closed ports before its Lease is old.
-
-        It has to warn meanwhile.
-        """
-        node = downtime.last.machine.name
-        during = [(at, status) for at, status in self._statuses if downtime.began < at < downtime.ended]
-        if not during or during[-1][1].token == self._statuses[0][1].token:
-            return False
-        own = [(at, status) for at, status in during if status.token == during[-1][1].token]
-        started_at = max(each.joined_at for each in downtime.last.machine.world.machines[own[0][1].leader].daemons)
-        has_warned = all(("member-gone", node) in {(e.code, e.node) for e in status.found} for _, status in own)
-        return has_warned and downtime.began < started_at and downtime.ended - started_at < _OLD_LEASE_S
 
     def _audit_said_down(self, downtime, spans):
         """Even an "or more" must cover the time in which the workload was down and the status said so."""
@@ -147,23 +145,26 @@ class Reports:
         delays = (each.ended - downtime.began for each in self._workload.actions)
         return max((each for each in delays if 0 < each < self._unseen_s), default=0.0)
 
+    def _find_downtime(self, at):
+        return next((each for each in self._downtimes if each.began <= at <= each.ended), None)
+
     def _measure_known_down_s(self, at):
         """Return for how long hamgr could have known by then that the workload is down."""
-        for each in (each for each in self._downtimes if each.began <= at <= each.ended):
-            return at - each.began - self._measure_blind_s(Gap(each.began, at)) - self._unseen_s
-        return 0.0
+        if (downtime := self._find_downtime(at)) is None:
+            return 0.0
+        unseen_s = max(self._unseen_s, downtime.unseen_s)
+        return at - downtime.began - self._measure_blind_s(Gap(downtime.began, at)) - unseen_s
 
-    def audit_statuses(self, is_isolated):
-        """is_isolated: a node looked partitioned to hamgr, so that it could not know that a server there worked."""
+    def audit_statuses(self):
         for at, status in self._statuses:
             if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
                 continue
             down_s = self._measure_known_down_s(at)
-            if _is_ok(status, said) and down_s > _NOTICE_S:
+            if down_s > _NOTICE_S and _is_ok(status, said, self._find_downtime(at).last.machine.name):
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return
             before = Gap(at + _EDGE_S - _RETURN_S, at + _EDGE_S)  # an outage that has just begun is no false report
-            could_know = not (is_isolated or self._measure_blind_s(before))
+            could_know = not self._measure_blind_s(before)
             if said.is_down and self._measure_served_s(before) > _RETURN_S - 0.2 and could_know:
                 yield f"{FALSE_DOWN}: at {at - self._began:.1f} s, {self._name} had served for {_RETURN_S:g} s"
                 return

@@ -103,7 +103,7 @@ def list_simpler(schedule):
         yield from (schedule._replace(cases=(*cases[:at], *cases[at + 1 :])) for at in range(len(cases)))
     yield from (schedule._replace(twists=(*twists[:at], *twists[at + 1 :])) for at in range(len(twists)))
     if schedule.fault != "none":
-        yield schedule._replace(fault="none", returns="", deletion="", driver_errors="", second_fault="")
+        yield schedule.drop_fault()
     yield from _reset_each(schedule, needed)
     for at, case in enumerate(cases):
         yield from (

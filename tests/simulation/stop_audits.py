@@ -2,9 +2,12 @@
 
 from math import inf
 
+from fixtures.failover_audits import Gap
+
 from hamgr.kube.objects import is_terminating, name_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import grace_of
+from simulation.truth import has_hamgrd
 
 STOPPED, UNCLEAN_STOP = "working-server-stopped", "unclean-stop"
 
@@ -16,57 +19,74 @@ _ROUNDING_S = 1.5  # a deletionTimestamp has whole seconds, and the signal follo
 _SICK_S = 10.0  # the shortest time that a server on a live node must have failed for
 
 
-def audit_blows(blows, schedule):
-    """hamgr stops a server only on a node that has been silent for its wait, or that has stopped working by itself."""
-    fenced = set()
-    for blow in blows:
-        if blow.pod and 0 < blow.grace_s < grace_of(blow.pod):
-            yield f"{UNCLEAN_STOP}: hamgr gave {name_of(blow.pod)} only {blow.grace_s} s of its grace period"
-        for server, worked_at in blow.victims.items():
-            silent_s, pod = _measure_silence_s(blow.machine, blow.at, schedule), blow.pod
-            what = f"hamgr {f'deleted {name_of(pod)}' if pod else f'detached the disk of {server.pod_name}'}"
-            least_s = _SILENCE_S if _has_hamgrd(blow.machine, blow.at - silent_s) else _DIAL_S
-            wait_s = _LONG_SILENCE_S if schedule.is_cloud or not server.mounts else least_s
-            if server in fenced or silent_s >= (least_s if schedule.deletion else wait_s):
-                fenced.add(server)
-            elif blow.at - worked_at < _SICK_S and server.sigterm_at > blow.at:
-                yield f"{STOPPED}: {what} {blow.at - worked_at:.1f} s after it worked; silence: {silent_s:.1f} s"
-            elif blow.is_forced and pod and not _is_overdue(pod, blow.at):
-                yield f"{UNCLEAN_STOP}: {what} by force within its grace period; silence: {silent_s:.1f} s"
-            elif not pod and blow.at < server.sigterm_at + server.grace_s - _ROUNDING_S < inf:
-                yield f"{UNCLEAN_STOP}: {what} within its grace period; silence: {silent_s:.1f} s"
+class StopAudits:
+    """hamgr takes a server's disk by force only on a node that is lost. It stops any other only if that has failed."""
+
+    def __init__(self, truth, schedule):
+        self._truth, self._schedule = truth, schedule
+
+    def audit(self, blows):
+        deleted = set()  # the servers whose pods were rightly deleted by force, so that their disks must follow
+        for blow in blows:
+            if blow.pod and 0 < blow.grace_s < grace_of(blow.pod):
+                yield f"{UNCLEAN_STOP}: hamgr gave {name_of(blow.pod)} only {blow.grace_s} s of its grace period"
+            for server, signs in blow.victims.items():
+                if server in deleted or self._is_lost(blow, signs.greeted_at, has_disk=bool(server.mounts)):
+                    deleted.add(server)
+                else:
+                    yield from _audit_stop(blow, server, signs)
+
+    def list_hasty(self, workload, blows):
+        """Return when hamgr took the workload's pod or disk although its node was not lost, and it had not failed."""
+        found, outage_ends_at = [], -inf
+        for blow in (each for each in blows if each.strikes(workload)):
+            if blow.at < outage_ends_at:  # the first blow of an outage decides, and the others follow from it
+                continue
+            outage_ends_at = workload.find_next_write(blow.at)
+            greeted_at = max((each.greeted_at for each in blow.victims.values()), default=-inf)
+            has_failed = blow.at - workload.find_last_write(blow.at) >= _SICK_S
+            if not (has_failed or self._is_lost(blow, greeted_at, has_disk=True)):
+                found.append(blow.at)
+        return found
+
+    def _is_lost(self, blow, greeted_at, *, has_disk):
+        """Its kubelet is away, and either Kubernetes has given the node up or no other node is greeted there."""
+        machine, at = blow.machine, blow.at
+        silent_s, absent_s = _measure_s(machine.silences, at), _measure_s(machine.absences, at)
+        readiness = self._truth.list_readiness(machine.name, Gap(at - _LAST_LOOK_S, at))
+        if absent_s > 0 and False in readiness:
+            return True
+        is_ordered = blow.pod is None or is_terminating(blow.pod) or None in readiness
+        dark_s = max(silent_s, absent_s if is_ordered else min(absent_s, at - greeted_at))
+        least_s = _SILENCE_S if has_hamgrd(machine, at - dark_s) else _DIAL_S
+        is_slow = (self._schedule.is_cloud or not has_disk) and None not in readiness  # a deleted Node gets no wait
+        return dark_s >= (_LONG_SILENCE_S if is_slow else least_s)
 
 
-def was_isolated(blow, schedule):
-    return _find_isolation(blow.machine, blow.at, schedule) < blow.at
+def _audit_stop(blow, server, signs):
+    pod = blow.pod
+    what = f"hamgr {f'deleted {name_of(pod)}' if pod else f'detached the disk of {server.pod_name}'}"
+    facts = (
+        f"silence: {_measure_s(blow.machine.silences, blow.at):.1f} s, "
+        f"without a kubelet: {_measure_s(blow.machine.absences, blow.at):.1f} s, "
+        f"without a greeting for another node: {blow.at - signs.greeted_at:.1f} s"
+    )
+    if blow.at - signs.worked_at < _SICK_S and server.sigterm_at > blow.at:
+        yield f"{STOPPED}: {what} {blow.at - signs.worked_at:.1f} s after it worked; {facts}"
+    elif blow.is_forced and pod and not _is_overdue(pod, blow.at):
+        yield f"{UNCLEAN_STOP}: {what} by force within its grace period; {facts}"
+    elif not pod and blow.at < server.sigterm_at + server.grace_s - _ROUNDING_S < inf:
+        yield f"{UNCLEAN_STOP}: {what} within its grace period; {facts}"
 
 
 def _is_overdue(pod, at):
     return is_terminating(pod) and parse_time(pod["metadata"]["deletionTimestamp"]) <= at
 
 
-def _has_hamgrd(machine, at):
-    """A crash ends hamgrd at the moment at which the silence begins."""
-    return any(each.joined_at < at - 0.01 < min(each.ended, each.sigterm_at) for each in machine.daemons)
-
-
-def _find_isolation(machine, at, schedule):
-    """Return since when no address of a running machine answers, or `at`. From outside, that is a partition.
-
-    It needs a kubelet's port that has closed too recently for hamgr to know, and a hamgrd that is frozen, or was
-    killed and has lost its pod.
-    """
-    last = next((each for each in reversed(machine.daemons) if each.joined_at < at), None)
-    if schedule.closed_ports != "recently" or last is None:
-        return at
-    if last.paused_at < at and not last.paused_at < last.resumed_at < at - _LAST_LOOK_S:
-        return last.paused_at
-    return min(at, machine.freed_at.get(last.address, at)) if last.exit_code else at
-
-
-def _measure_silence_s(machine, at, schedule):
-    since, slack_s = _find_isolation(machine, at, schedule), _LAST_LOOK_S
-    for began, ended in reversed(machine.silences):
+def _measure_s(spans, at):
+    """Return the length of the span that lasted until hamgr's last look, with those that ended just before it."""
+    since, slack_s = at, _LAST_LOOK_S
+    for began, ended in reversed(spans):
         if began < since and (ended or inf) > since - slack_s:
             since, slack_s = began, _FLAP_S
     return at - since

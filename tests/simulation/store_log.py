@@ -3,6 +3,7 @@
 import base64
 import json
 import time
+from dataclasses import replace
 
 from hamgr.fencing.fencer.history import FENCES
 from hamgr.fencing.fencer.record_json import read_record
@@ -11,10 +12,15 @@ from hamgr.kubestore.store import FIELD
 from simulation.model.network import find_caller
 
 
+def _measure_age_s(at):
+    return abs(time.time() - at)
+
+
 class StoreLog:
     """leader: the container that has won the last election, at `elected_at`.
 
     fences: the latest record of each, by its ID. proofs: each with the first record that held it.
+    Their times are the true ones, whatever the leader's clock showed.
     """
 
     def __init__(self, api):
@@ -23,6 +29,7 @@ class StoreLog:
         self.fences = {}
         self.proofs = {}
         self._texts = {}
+        self._true_times = {}
         api.listeners["/secrets"].append(self._read_secret)
 
     def _read_secret(self, event):
@@ -38,7 +45,19 @@ class StoreLog:
             else:
                 self._note_fence(read_record(json.loads(row.text)))
 
+    def _correct(self, at):
+        """A time is stored at once, so the clock that it came from is that of its first writer."""
+        machine = find_caller().machine
+        skews = (machine.measure_skew_s(time.time() - ago_s) for ago_s in (0, 1))
+        return at and self._true_times.setdefault(at, min((at - each for each in skews), key=_measure_age_s))
+
     def _note_fence(self, record):
+        proofs, released = (
+            tuple(replace(proof, at=self._correct(proof.at)) for proof in each)
+            for each in (record.proofs, record.released)
+        )
+        times = {"started_at": self._correct(record.started_at), "ended_at": self._correct(record.ended_at)}
+        record = replace(record, proofs=proofs, released=released, **times)
         self.fences[record.id] = record
         for proof in (*record.released, *record.proofs):
             self.proofs.setdefault(proof, record)

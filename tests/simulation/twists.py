@@ -6,8 +6,8 @@ from math import inf
 
 from fixtures.failover_audits import Action, Gap
 from fixtures.protected_campaign.actions import RIVAL
-from fixtures.protected_campaign.schedules import SIMULATED_TWISTS
-from fixtures.protected_campaign.twists import NEW_LEADER_S, Twists
+from fixtures.protected_campaign.schedules import CLOCK_TWISTS, SIMULATED_TWISTS
+from fixtures.protected_campaign.twists import Twists
 
 from hamgr.api.requests import Maintenance
 from hamgr.kube.objects import DEPLOYMENT
@@ -25,7 +25,7 @@ _WATCHED = (PODS, NODES, ATTACHMENTS, LEASES, "/secrets", "apps/deployments")
 class SimulatedTwists(Twists):
     """blind: the times in which Kubernetes kept news from hamgr. maintenance: as in `ActionAudits`.
 
-    forbidden_s: for how long the twists have forbidden a failover.
+    holds: the times in which the twists forbid a failover.
     """
 
     def __init__(self, *arguments):
@@ -33,13 +33,18 @@ class SimulatedTwists(Twists):
         self._world = self._cluster.sandbox
         self.blind = []
         self.maintenance = []
-        self.forbidden_s = 0.0
+        self.holds = []
 
     def _play_twist(self, twist):
         if twist.amount_s is None:
             super()._play_twist(twist)
             return
-        self.has_hurt_server = True
+        span = Gap(time.time(), time.time() + twist.amount_s)
+        if twist.event == "stop the API server":
+            self.blind.append(span)
+            self.holds.append(span)
+        elif twist.event not in CLOCK_TWISTS:
+            self.has_hurt_server = True
         NodeTwists(self._cluster, self._workload, self._world.host(self._node)).play(twist.event, twist.amount_s)
         self._note(f"twist: end of '{twist.event}'")
 
@@ -67,7 +72,6 @@ class SimulatedTwists(Twists):
     def _withhold_news(self, event, chance):
         world = self._world
         for_s = chance.uniform(*_DELAY_S)
-        self.held_s += 2 * for_s
         self.blind.append(Gap(time.time(), time.time() + for_s))
         with ExitStack() as repairs:
             if event == "delay watches":
@@ -83,10 +87,9 @@ class SimulatedTwists(Twists):
             time.sleep(for_s)
 
     def _draw_hold_s(self, chance):
-        """Return for how long this twist forbids a failover. hamgr then pauses before its next attempt."""
+        """Return for how long this twist forbids a failover."""
         for_s = chance.uniform(*_HOLD_S)
-        self.held_s += for_s + NEW_LEADER_S
-        self.forbidden_s += for_s
+        self.holds.append(Gap(time.time(), time.time() + for_s))
         return for_s
 
     def _keep_in_maintenance(self, node, chance):
@@ -143,7 +146,6 @@ class SimulatedTwists(Twists):
     def _freeze_leader(self, for_s):
         """Stop only its process, as SIGSTOP or heavy swapping does. Its node and its pod stay Ready."""
         leader = self._cluster.store_log.leader
-        self.held_s += for_s + NEW_LEADER_S
         leader.pause()
         self._note(f"twist: the hamgrd on {leader.machine.name} is frozen for {for_s:.1f} s")
         time.sleep(for_s)

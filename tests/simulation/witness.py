@@ -21,6 +21,7 @@ from simulation.model.network import find_caller
 
 _PACE_S = 0.1
 _NEWS_S = 0.45  # until hamgr can know that a server works again: one heartbeat, and the requests that are on their way
+_RELAY_S = 2.0  # until it can know of a greeting: a dial in each second, and the heartbeat that tells the leader
 _KINDS = {"pods": PODS, "nodes": NODES, "volumeattachments": ATTACHMENTS}
 _PATH = re.compile(rf"(?:/namespaces/([^/]+))?/({'|'.join(_KINDS)})(?:/([^/]+))?(/\w+)?$")
 _ACCIDENTS = re.compile(  # what depends on the random numbers and the times of other writes
@@ -42,18 +43,30 @@ class Write(NamedTuple):
 
 @dataclass
 class Downtime:
-    """No server of the workload worked. last, next: the ones that worked before and afterwards."""
+    """No server of the workload worked. last, next: the ones that worked before and afterwards.
+
+    unseen_s: for how long its cause shows hamgr no sign. overdue_s: for how long it went on when a verdict was due.
+    """
 
     began: float
     last: object
     ended: float = inf
     next: object = None
+    unseen_s: float = 0.0
+    overdue_s: float = 0.0
+
+
+class Signs(NamedTuple):
+    """As in `Server`."""
+
+    worked_at: float
+    greeted_at: float
 
 
 class Blow(NamedTuple):
     """hamgr has deleted a pod or a VolumeAttachment.
 
-    victims: each server that ran there, and when it had last worked. pod: as it was before, or None for a detach.
+    victims: each server that ran there, with its `Signs`. pod: as it was before, or None for a detach.
     """
 
     at: float
@@ -67,9 +80,19 @@ class Blow(NamedTuple):
     def is_forced(self):
         return self.grace_s == 0
 
+    def strikes(self, workload):
+        return self.handle in workload.handles.values() or bool(
+            self.pod and labels_of(self.pod)["app"] == workload.name
+        )
+
 
 class WatchedWorkload(Workload):
-    """Its client writes whenever a server works whose pod is Ready, which is what a Service demands."""
+    """Its client writes whenever a server works whose pod is Ready, which is what a Service demands.
+
+    truth: must be set before the client starts.
+    """
+
+    truth = None
 
     def __init__(self, cluster, name, case):
         super().__init__(cluster, name, case)
@@ -82,22 +105,43 @@ class WatchedWorkload(Workload):
         """The model has no data that this client could lose."""
 
     def _write(self):
-        last, since = None, {}
+        last, since, greeting_since = None, {}, {}
         while True:
             now, working = time.time(), [s for s in self._world.servers if s.app == self.name and s.is_working()]
             since = {server: since.get(server, now) for server in working}
             for server in (each for each in working if now - since[each] >= _NEWS_S):
                 server.worked_at = now
+            greeting_since = self._note_greetings(greeting_since)
             working = list(filter(self._is_own, working))
             if any(map(self._is_ready, working)):
                 self._writes.append(Write(int(now * 1e9)))
             if last and not working:
-                self.downtimes.append(Downtime(now, last))
+                self.downtimes.append(Downtime(now, last, unseen_s=self.truth.bound_unseen_s(last.machine)))
             elif working and not last and self.downtimes:
                 over = self.downtimes[-1]
                 over.ended, over.next = now - _PACE_S, over.last if over.last in working else working[-1]
             last = working[0] if working else None
+            self._note_moment()
             kernel.wait(_PACE_S)
+
+    def _note_greetings(self, since):
+        """Return since when each server has been able to greet another node."""
+        now = time.time()
+        own = (each for each in self._world.servers if each.app == self.name)
+        since = {server: since.get(server, now) for server in own if self.truth.can_greet_another_node(server)}
+        for server in (each for each in since if now - since[each] >= _RELAY_S):
+            server.greeted_at = now
+        return since
+
+    def _note_moment(self):
+        pass
+
+    def find_last_write(self, at):
+        return max((each for each in list_times(self._writes) if each <= at), default=-inf)
+
+    def find_next_write(self, at):
+        """A client may still write in the moment in which the pod is deleted."""
+        return min((each for each in list_times(self._writes) if each > at + 2 * _PACE_S), default=inf)
 
     def _is_own(self, server):
         """A StatefulSet's second pod has a disk and clients of its own."""
@@ -120,7 +164,28 @@ class WatchedWorkload(Workload):
 
 
 class WatchedProtectedWorkload(ProtectedWorkload, WatchedWorkload):
+    """delays: the `DelayAudits`, if it has a twin."""
+
     make_twin = WatchedWorkload
+    delays = None
+
+    def _note_moment(self):
+        self.truth.look()
+        if (
+            self.downtimes
+            and (downtime := self.downtimes[-1]).ended == inf
+            and self.truth.is_verdict_due(downtime.last)
+        ):
+            downtime.overdue_s += _PACE_S
+        since = time.time() - 1.5 * _PACE_S
+        if self.delays and not self.has_served_since(since) and self.twin.has_served_since(since):
+            self.delays.note_delay(self, _PACE_S)
+
+    def is_unwanted(self):
+        """Return whether the operator has scaled it to zero or taken its label, and not restored it yet."""
+        names = {each.name for each in self.actions}
+        is_unlabeled = "replace the manifest" in names and self.case.is_variant and self.case.kind != "claim"
+        return "restore" not in names and ("scale to 0" in names or is_unlabeled)
 
 
 class Witness:
@@ -172,12 +237,12 @@ class Witness:
         if resource == "pods" and (pod := self._api.find(PODS, name, "default")) and "app" in labels_of(pod):
             machine, grace_s = self._world.machines[node_of(pod)], int(options.get("gracePeriodSeconds", grace_of(pod)))
             victims = (each for each in machine.containers if each.pod_uid == uid_of(pod))
-            return Blow(time.time(), machine, {each: each.worked_at for each in victims}, pod, grace_s)
+            return Blow(time.time(), machine, _read_signs(victims), pod, grace_s)
         if (attachment := self._api.find(ATTACHMENTS, name)) and not is_terminating(attachment):
             spec = attachment["spec"]
             machine, handle = self._world.machines[spec["nodeName"]], spec["source"]["persistentVolumeName"]
             victims = (each for each in machine.containers if each.app and machine.mounts.get(handle) in each.mounts)
-            return Blow(time.time(), machine, {each: each.worked_at for each in victims}, handle=handle)
+            return Blow(time.time(), machine, _read_signs(victims), handle=handle)
         return None
 
     def digest_actions(self):
@@ -205,5 +270,9 @@ class Witness:
             if each.pod
             else Act(each.at, DETACH, claims[each.handle], each.machine.name)
             for each in self.blows
-            if each.handle in claims or (each.pod and labels_of(each.pod)["app"] == workload.name)
+            if each.strikes(workload)
         ]
+
+
+def _read_signs(servers):
+    return {each: Signs(each.worked_at, each.greeted_at) for each in servers}

@@ -32,7 +32,6 @@ def start_container(machine, pod, address, mounts):
 class Container:
     """Runs `true` or a backup. began, ended: from when to when it could touch its disks."""
 
-    paused_at = inf
     resumed_at = -inf
 
     def __init__(self, machine, pod, address, mounts):
@@ -64,7 +63,6 @@ class Container:
 
     def pause(self):
         self.machine.paused.append(self.process)
-        self.paused_at = time.time()
         self.machine.update_processes()
 
     def resume(self):
@@ -98,10 +96,11 @@ class Container:
 class Server(Container):
     """Like the real campaign's server, it takes no lock on its disk. worked_at: when a client last could use it.
 
+    greeted_at: when it last would have greeted a hamgrd on another node.
     ungreeted: by node, the dials that got no greeting from it while it listened.
     """
 
-    worked_at = -inf
+    worked_at = greeted_at = -inf
 
     def __init__(self, *arguments):
         super().__init__(*arguments)

@@ -22,8 +22,8 @@ _START_S = 0.1
 
 
 class Kubectl:
-    def __init__(self, api):
-        self._api, self._request = api, api.request
+    def __init__(self, world):
+        self._api, self._request = world.api, world.request
 
     def run_shell(self, line):
         """Understands `&&` and `$(...)`."""

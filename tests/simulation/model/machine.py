@@ -15,10 +15,18 @@ MUTE, DEAF = "mute", "deaf"  # its packets to the other nodes are lost, or their
 POD_NETWORK, RUNTIME, CSI, LATE_STATUS = "pod network", "runtime", "csi", "late statuses"
 
 
+def _extend_spans(spans, *, is_on):
+    if is_on and spans[-1][1] is not None:
+        spans.append([time.time(), None])
+    elif not is_on and spans[-1][1] is None:
+        spans[-1][1] = time.time()
+
+
 class Machine:
     """silences: when the machine was off, frozen or cut off, as [from, to]; the last may have no end yet.
 
-    daemons: each hamgrd that has run there. freed_at: when each address of a pod was given up.
+    absences: likewise, when its kubelet could not report, for such a silence or for a fault of its own.
+    daemons: each hamgrd that has run there.
     paused: the processes that are frozen although the machine may run.
     clock_steps: when its wall clock was stepped, and by how many seconds.
     """
@@ -27,7 +35,8 @@ class Machine:
         self.world, self.name, self.number = world, name, int(name[1:])
         self.address = f"10.0.0.{self.number}"
         self.faults, self.is_silent, self.silences = {OFF}, True, [[time.time(), None]]
-        self.mounts, self.containers, self.kubelet, self.daemons, self.freed_at = {}, [], None, [], {}
+        self.absences = [[time.time(), None]]
+        self.mounts, self.containers, self.kubelet, self.daemons = {}, [], None, []
         self.paused, self.clock_steps, self._cut_links, self._causes = [], [], [], Counter()
         self._boots, self._pod_numbers, self._waiters, self._processes = count(1), count(1), [], []
 
@@ -40,11 +49,8 @@ class Machine:
 
     def set_fault(self, fault, *, is_on):
         self.faults = self.faults | {fault} if is_on else self.faults - {fault}
-        was_silent, self.is_silent = self.is_silent, not self.faults.isdisjoint((OFF, FROZEN, CUT, SEVERED))
-        if self.is_silent and not was_silent:
-            self.silences.append([time.time(), None])
-        elif was_silent and not self.is_silent:
-            self.silences[-1][1] = time.time()
+        self.is_silent = not self.faults.isdisjoint((OFF, FROZEN, CUT, SEVERED))
+        _extend_spans(self.silences, is_on=self.is_silent)
         self.update_processes()
         self.announce()
 
@@ -78,6 +84,10 @@ class Machine:
                 process.freeze()
             else:
                 process.thaw()
+        is_stalled = (
+            self.kubelet is not None and self.kubelet.process in self.paused and not self.kubelet.process.is_dead
+        )
+        _extend_spans(self.absences, is_on=self.is_silent or NO_API in self.faults or is_stalled)
 
     def has_pod_network(self):
         return not self.is_silent and POD_NETWORK not in self.faults

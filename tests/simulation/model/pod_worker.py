@@ -64,7 +64,7 @@ class PodWorker:
         self._phase = "Failed" if self._state["terminated"]["exitCode"] else "Succeeded"
         self._report()
         self._unmount()
-        self.is_done, self._machine.freed_at[self.address] = True, time.time()
+        self.is_done = True
         self._machine.announce()
 
     def _mount(self, handle):

@@ -1,5 +1,6 @@
 """The whole model, with the interface of the real `Sandbox` that schedules use."""
 
+import time
 from contextlib import suppress
 
 from hamgr_sandbox.client import ApiError
@@ -22,10 +23,16 @@ class World:
         self.status_s, self.node_names, self.machines, self.servers = status_s, [], {}, []
         self.storage = Storage(self, disk_s)
         self.plane = ControlPlane(self.storage)
-        self.api, self.request = self.plane.api, self.plane.api.request
+        self.api, self.is_api_stopped = self.plane.api, False
         self.network = Network(self)
         for number in range(1, nodes + 1):
             self.add_node(f"n{number}")
+
+    def request(self, *arguments, **options):
+        """The operator tries again until the API server is back."""
+        while self.is_api_stopped:
+            time.sleep(1)
+        return self.api.request(*arguments, **options)
 
     def host(self, node):
         if node not in self.node_names:
