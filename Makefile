@@ -168,8 +168,8 @@ campaign-protected: setup-real ## N (30) schedules of operators' actions and fau
 	HAMGR_PROFILE=$(PROFILE) HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -s --tb=short tests/real/test_protect_campaign.py::test_schedule $(PYTEST_ARGS)
 
 .PHONY: simulate simulate-compare
-simulate: setup ## N (5000) schedules against a model of Kubernetes, without root (FIRST=750123 N=1 repeats one; SCENARIO=FILE; SIMULATE_ARGS=--timeline or --shrink)
-	@PYTHONPATH=tests $(BIN)/python -m simulation $(or $(SCENARIO),$(or $(FIRST),750000)+$(or $(N),5000)) $(SIMULATE_ARGS)
+simulate: setup ## N (5000) schedules against a model of Kubernetes, without root (FIRST=1000123 N=1 repeats one; SCENARIO=FILE; SIMULATE_ARGS=--timeline or --shrink)
+	@PYTHONPATH=tests $(BIN)/python -m simulation $(or $(SCENARIO),$(or $(FIRST),1000000)+$(or $(N),5000)) $(SIMULATE_ARGS)
 
 simulate-compare: setup-real ## play a dozen scenarios on the model and on a real Kubernetes, and compare hamgr's requests
 	tools/test-real -s --tb=short tests/real/test_protect_campaign.py -k same_requests $(PYTEST_ARGS)

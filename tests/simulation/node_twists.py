@@ -18,7 +18,7 @@ class NodeTwists:
     def play(self, event, amount_s):
         if "clock" in event:
             for machine in self._choose_clocks(event):
-                machine.clock_steps.append((time.time(), amount_s))
+                machine.clock_steps.append(amount_s)
         elif event == "stop the API server":
             self._stop_api_server(amount_s)
         else:

@@ -99,7 +99,7 @@ class SimulatedPlay(Play):
 
     def _read_incidents(self):
         machines = self._cluster.sandbox.machines.values()
-        skews = sorted({0.0, *(each.measure_skew_s(at) for each in machines for at, _ in each.clock_steps)})
+        skews = sorted({skew_s for each in machines for skew_s in each.list_skews_s()})
         downtimes = {each.id: each.downtimes for each in (*self._workloads, *self._others)}
         return [move_to_true_time(each, skews, downtimes) for each in super()._read_incidents()]
 

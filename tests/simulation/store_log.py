@@ -46,9 +46,8 @@ class StoreLog:
                 self._note_fence(read_record(json.loads(row.text)))
 
     def _correct(self, at):
-        """A time is stored at once, so the clock that it came from is that of its first writer."""
-        machine = find_caller().machine
-        skews = (machine.measure_skew_s(time.time() - ago_s) for ago_s in (0, 1))
+        """A time is stored at once, so it comes from the setting of its writer's clock that makes it recent."""
+        skews = find_caller().machine.list_skews_s()
         return at and self._true_times.setdefault(at, min((at - each for each in skews), key=_measure_age_s))
 
     def _note_fence(self, record):

@@ -4,12 +4,15 @@ import json
 
 import pytest
 from fixtures.protected_campaign.schedules import (
+    CLOCK_TWISTS,
     FIRST_GUARD_SEED,
+    FIRST_PARTIAL_SEED,
     FIRST_SMALL_SEED,
     GUARD_TWISTS,
     PHASES,
     SEEDS_PER_STAGE,
     SLOW_START_S,
+    TIMED_TWISTS,
     draw_schedule,
 )
 
@@ -20,6 +23,7 @@ pytestmark = pytest.mark.timeout(1500)
 
 FIXED_SEEDS = [FIRST_SMALL_SEED + stage * SEEDS_PER_STAGE + number for stage in range(12) for number in range(5)]
 FIXED_SEEDS += [FIRST_GUARD_SEED + stage * SEEDS_PER_STAGE + number for stage in (1, 3) for number in range(5)]
+FIXED_SEEDS += [FIRST_PARTIAL_SEED + stage * SEEDS_PER_STAGE + number for stage in (0, 1) for number in range(5)]
 
 
 def list_failures(results):
@@ -35,7 +39,7 @@ def test_a_seed_replays_exactly_alone_and_after_other_seeds():
 
 def test_the_fixed_seeds_are_clean():
     results = simulate(*FIXED_SEEDS)
-    assert (len(results), list_failures(results)) == (70, [])
+    assert (len(results), list_failures(results)) == (80, [])
 
 
 def test_the_fixed_seeds_change_the_leader_in_every_phase():
@@ -47,6 +51,14 @@ def test_a_thousand_later_seeds_reach_every_guard_twist_and_a_slow_start():
     schedules = list(map(draw_schedule, range(FIRST_GUARD_SEED, FIRST_GUARD_SEED + 1000)))
     assert {twist.event for each in schedules for twist in each.twists} >= set(GUARD_TWISTS)
     assert SLOW_START_S in {each.cases[0].start_s for each in schedules}
+
+
+def test_a_thousand_of_the_last_seeds_reach_every_partial_fault_also_on_a_node_without_hamgrd():
+    schedules = list(map(draw_schedule, range(FIRST_PARTIAL_SEED, FIRST_PARTIAL_SEED + 1000)))
+    events = {twist.event for each in schedules for twist in each.twists}
+    assert events >= {*GUARD_TWISTS, *CLOCK_TWISTS, *(each for each in TIMED_TWISTS if not each.startswith("crash"))}
+    assert "stall the kubelet" in {twist.event for each in schedules if each.nodes == 4 for twist in each.twists}
+    assert any(each.has_attacher_pod for each in schedules)
 
 
 def test_the_scenarios_that_once_failed_are_clean():

@@ -22,4 +22,4 @@ def read_wall_clock():
     frame = sys._getframe(1)
     while frame.f_globals["__name__"] in _FORMATTERS:
         frame = frame.f_back
-    return now + owner.machine.measure_skew_s(now) if frame.f_globals["__name__"].startswith(_READERS) else now
+    return now + sum(owner.machine.clock_steps) if frame.f_globals["__name__"].startswith(_READERS) else now

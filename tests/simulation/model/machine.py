@@ -3,7 +3,7 @@
 import time
 from collections import Counter
 from contextlib import contextmanager
-from itertools import count
+from itertools import accumulate, count
 
 from simulation import kernel
 from simulation.model.kubelet import Kubelet
@@ -28,7 +28,7 @@ class Machine:
     absences: likewise, when its kubelet could not report, for such a silence or for a fault of its own.
     daemons: each hamgrd that has run there.
     paused: the processes that are frozen although the machine may run.
-    clock_steps: when its wall clock was stepped, and by how many seconds.
+    clock_steps: the seconds of each step of its wall clock.
     """
 
     def __init__(self, world, name):
@@ -104,9 +104,9 @@ class Machine:
     def reaches_api(self):
         return not self.is_silent and NO_API not in self.faults and "apiserver" not in self.world.plane.frozen
 
-    def measure_skew_s(self, at):
-        """Return by how much its wall clock was ahead at that true time."""
-        return sum(by_s for stepped_at, by_s in self.clock_steps if stepped_at <= at)
+    def list_skews_s(self):
+        """Return by how much its wall clock was ahead at first, and after each step."""
+        return list(accumulate(self.clock_steps, initial=0.0))
 
     def has_runtime(self):
         return RUNTIME not in self.faults

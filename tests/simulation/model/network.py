@@ -4,6 +4,7 @@ import os
 import sys
 import time
 from collections import deque
+from email.utils import formatdate
 from math import inf
 from types import SimpleNamespace
 from urllib.parse import parse_qsl
@@ -102,6 +103,8 @@ class Network:
         is_write = method != "GET" and "dryRun" not in query
         note_answer = is_write and self.on_write(method, path, query, body)
         answer = self.api.serve(method, path, query, body, headers.get("Content-Type", ""))
+        if path == "/readyz":
+            answer.headers = {"Date": formatdate(time.time(), usegmt=True)}
         if note_answer:
             note_answer(answer)
         if is_write and self.loses_answers and kernel.chance.random() < _LOST_SHARE:
