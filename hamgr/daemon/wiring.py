@@ -6,6 +6,7 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -54,6 +55,8 @@ from hamgr.fencing.fencer.records import FenceRecord, Target
 from hamgr.fencing.fencer.topology import FencingConfig
 from hamgr.kube.absent import no_kube
 from hamgr.kube.cache import Cache
+from hamgr.kube.cluster_clock import ClusterClock
+from hamgr.kube.errors import KubeError
 from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import boot_id as reported_boot_id
@@ -400,6 +403,9 @@ def _controller(
             sight.cache.sparing = token is None and seconds(settings.times.api_stale) >= _SPARING_FROM_S
 
     on_leading(None)
+    now = ClusterClock(sight.kube if sight else None)
+    with suppress(KubeError):  # the leader tries again
+        now.align()
     deps = ControllerDeps(
         store=store,
         registry=registry,
@@ -411,8 +417,11 @@ def _controller(
             departed=questions.departed,
             blocked_s=questions.blocked_s,
             answers_locally=partial(ask_node, store, may_answer),
+            now=now,
         ),
-        fencer=_FencerFactory(settings, store, sight, questions, probes),
+        fencer=_FencerFactory(settings, store, sight, questions, probes, now),
+        now=now,
+        align_clock=now.align,
         cache=cache,
         probes=probes,
         catalog=sight.catalog if sight else None,
@@ -455,9 +464,16 @@ class _FencerFactory:
     """Makes a fencer when the controller begins a term, or when the fencing settings change in one."""
 
     def __init__(
-        self, settings: Settings, store: Store, sight: _Sight | None, questions: MountQuestions, probes: Probes
+        self,
+        settings: Settings,
+        store: Store,
+        sight: _Sight | None,
+        questions: MountQuestions,
+        probes: Probes,
+        now: Callable[[], float] = time.time,
     ) -> None:
         self._probes = probes
+        self._now = now
         self._settings = settings
         self._store = store
         self._sight = sight
@@ -494,6 +510,7 @@ class _FencerFactory:
                 confirmed=records.confirmed,
                 programs=fence_programs(self._settings),
                 clock=time.monotonic,
+                now=self._now,
                 stopping=threading.Event(),
                 machines=machines or MachineFacts(),
             )

@@ -15,6 +15,7 @@ from hamgr.fencing.cleanup import FenceCleanup
 from hamgr.fencing.rejoin import Rejoin
 from hamgr.kube.gate import LeadersGate
 from hamgr.kube.objects import Obj
+from hamgr.leader.clock_keeper import ClockKeeper
 from hamgr.leader.configuration.config_map import ConfigMapSource
 from hamgr.leader.configuration.copier import Copier
 from hamgr.leader.deps import ControllerDeps
@@ -83,7 +84,8 @@ class Background:
         self.copier = Copier(self.kube, settings.namespace, deps.store, settings.account)
         self.attachers = AttacherReplacement(self.kube)
         self.deleted_namespaces = DeletedNamespaces(self.kube, deps.cache, cluster)
-        self.chores: list[Chore] = [self.copier, self.attachers, self.deleted_namespaces]
+        self.clock_keeper = ClockKeeper(deps.align_clock)
+        self.chores: list[Chore] = [self.copier, self.attachers, self.deleted_namespaces, self.clock_keeper]
         self.etcd: EtcdWatch | None = None
         if not deps.store.config.in_kubernetes:
             from hamgr.leader import etcd_watch  # gRPC: only for those who need it

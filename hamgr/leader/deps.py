@@ -67,5 +67,6 @@ class ControllerDeps:
     on_round: Callable[[float], None] = lambda _took_s: None  # of the leader's, without the wait for events
     clock: Callable[[], float] = boottime
     now: Callable[[], float] = time.time
+    align_clock: Callable[[Callable[[], bool]], None] = lambda _may_change: None  # `ClusterClock.align`
     catalog: Catalog | None = None
     lookout: Lookout | None = None

@@ -486,6 +486,8 @@ class LeaderSession:
             self._given_back.save(self._background.kube, self._background.inquiries.submit)
 
     def _tend_chores(self) -> None:
+        has_outage = self._protection is not None and bool(self._protection.failovers.list_open())
+        self._background.clock_keeper.is_quiet = self.idle and not has_outage
         lost = sorted(self._leader.node_monitor.list_fenced_nodes())
         if (lease := self._background.attacher_lease) is not None:
             lease.note_lost(lost)

@@ -69,6 +69,7 @@ class FencerDeps:
     superseded_by: Callable[[str], str] = lambda _fence: ""
     confirmed: Callable[[], bool] = lambda: True
     clock: Callable[[], float] = time.monotonic
+    now: Callable[[], float] = time.time
     stopping: threading.Event = field(default_factory=threading.Event)
     machines: MachineFacts = field(default_factory=MachineFacts)
     kubelet_answers: Callable[[str], bool] = lambda _node: False

@@ -61,7 +61,8 @@ class Fencer:
         When a fence that covers the target is under way, that one's record is returned and nothing new begins.
         """
         chosen = tuple(levels) if levels else self._around.config.levels_for(target.node)
-        record = new_record(target, why, requested_by, chosen, confirmation=confirmation).going_on_from(earlier)
+        record = new_record(target, why, requested_by, chosen, confirmation=confirmation, at=self._around.now())
+        record = record.going_on_from(earlier)
         with self._lock:
             for running in self._active.values():
                 if _covers(running, record):

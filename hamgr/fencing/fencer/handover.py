@@ -25,17 +25,18 @@ from hamgr.kube.volumes import written_claims
 from hamgr.kube.workloads import WORKLOAD_KINDS
 
 
-def check_handover(kube: Kube, record: FenceRecord, step: Step) -> Step:
+def check_handover(kube: Kube, record: FenceRecord, step: Step, at: float | None = None) -> Step:
     """Return the step, or one that spares a disk which is still in use or which several pods could take.
 
-    Raises KubeError."""
+    at: the present, if not by the machine's clock. Raises KubeError."""
     if not isinstance(step, Act):
         return step
     if step.effect is Effect.TAINT:
         return _check_out_of_service(kube, record) or step
     if step.effect not in (Effect.STOP_POD, Effect.DELETE_POD, Effect.DELETE_ATTACHMENT):
         return step
-    if isinstance(earlier := _await_grace(kube, record, step), Wait):
+    now = datetime.now(UTC) if at is None else datetime.fromtimestamp(at, UTC)
+    if isinstance(earlier := _await_grace(kube, record, step, now), Wait):
         return earlier
     step = earlier or step
     names = {pod.workload for pod in step.pods} | set(map(record.find_workload, step.volumes))
@@ -44,7 +45,7 @@ def check_handover(kube: Kube, record: FenceRecord, step: Step) -> Step:
     return Skip((contested[0],), contested[1]) if contested else step
 
 
-def _await_grace(kube: Kube, record: FenceRecord, act: Act) -> Act | Wait | None:
+def _await_grace(kube: Kube, record: FenceRecord, act: Act, now: datetime) -> Act | Wait | None:
     """Return what must come before this act, or None. Raises KubeError.
 
     The level `stop` normally lasts for the grace period. It ends sooner if its deletion was refused or came late, or if
@@ -52,7 +53,6 @@ def _await_grace(kube: Kube, record: FenceRecord, act: Act) -> Act | Wait | None
     """
     if record.reason.code != SICK_NODE:
         return None
-    now = datetime.now(UTC)
     for ref in act.pods if act.effect is Effect.DELETE_POD else ():
         pod = pods.find(kube, ref.name, ref.namespace)
         if pod is None or uid_of(pod) != ref.uid or pods.has_ended(pod):

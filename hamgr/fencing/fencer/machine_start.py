@@ -34,7 +34,7 @@ def start_machine(
     if result.code in ("start-awaits-disk", "start-awaits-stop", "start-failed"):
         return result
     for record in reversed(records):
-        settled = replace(note_once(record, result), owes_start=False)
+        settled = replace(note_once(record, result, deps.now()), owes_start=False)
         deps.records.save(settled)
         deps.on_change(settled)
     return None

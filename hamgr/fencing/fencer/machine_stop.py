@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
@@ -71,7 +70,8 @@ class MachineStop:
     def _begin(self, record: FenceRecord, device: MachineDevice) -> None:
         machine, last_look = record.target.machine, make_last_look(self._permit)
         self._owed_before, self._called_at = record.owes_start, self._deps.clock()
-        self._save(note_once(replace(record, owes_start=True), reason("stop-requested", machine=machine)))
+        requested = reason("stop-requested", machine=machine)
+        self._save(note_once(replace(record, owes_start=True), requested, self._deps.now()))
 
         def allowed() -> None:
             last_look()
@@ -89,12 +89,12 @@ class MachineStop:
         pool.shutdown(wait=False)
 
     def _record_report(self, record: FenceRecord) -> FenceRecord:
-        report, machine = self._report, record.target.machine
+        report, machine, now = self._report, record.target.machine, self._deps.now()
         record = replace(record, owes_start=self._owed_before or report.sent)
         if report.error:
-            record = note_once(record, reason("stop-unconfirmed", machine=machine, error=report.error))
+            record = note_once(record, reason("stop-unconfirmed", machine=machine, error=report.error), now)
         elif report.state == STOPPED and not record.owes_start:
-            record = note_once(record, reason("stopped-before", machine=machine))
+            record = note_once(record, reason("stopped-before", machine=machine), now)
         self._save(record)
         return record
 
@@ -112,7 +112,7 @@ def explain_unstoppable(record: FenceRecord) -> Reason | None:
     return None
 
 
-def note_once(record: FenceRecord, what: Reason) -> FenceRecord:
+def note_once(record: FenceRecord, what: Reason, at: float) -> FenceRecord:
     """Return the record with the note, unless it has one that differs only in numbers."""
     known = {drop_numbers(str(Reason(step.code, step.data))) for step in record.steps}
-    return record if drop_numbers(str(what)) in known else record.noted(what.code, time.time(), **what.data)
+    return record if drop_numbers(str(what)) in known else record.noted(what.code, at, **what.data)

@@ -358,9 +358,10 @@ def new_record(
     levels: tuple[LevelConfig, ...],
     *,
     confirmation: Confirmation | None = None,
+    at: float | None = None,
 ) -> FenceRecord:
     """The record of a fence that begins now. Its id begins with the time, for people; nothing is ordered by it."""
-    now = time.time()
+    now = time.time() if at is None else at
     return FenceRecord(
         id=f"{int(now * 1000):013d}-{uuid.uuid4().hex[:6]}",
         target=target,

@@ -92,7 +92,7 @@ class Run:
 
     def end_superseded(self, by: str) -> None:
         """Put on record that the fence has ended because another one has taken its place. Raises NotOurs, Stopped."""
-        self.record = self.record.superseded(by, time.time())
+        self.record = self.record.superseded(by, self._around.now())
         self._save()
 
     def _begin_level(self) -> None:
@@ -117,7 +117,7 @@ class Run:
             self._until_detached = self._around.until_detached(volume.attachment for volume in self.record.volumes)
             seen = self._look()
             step = self._escalate(seen) or self._choose_step(seen)
-            self._take(check_handover(self._around.kube, self.record, step), seen)
+            self._take(check_handover(self._around.kube, self.record, step, self._around.now()), seen)
         except (NotOurs, Stopped, Superseded):
             raise
         except WorkloadsHindered as error:
@@ -159,7 +159,7 @@ class Run:
             if found.proof is not None:
                 return Fail(reason("detach-overdue", node=node))
             if found.failure is not None:
-                self._update(note_once(self.record, found.failure))
+                self._update(note_once(self.record, found.failure, self._around.now()))
         return None
 
     def _update(self, record: FenceRecord) -> None:
@@ -249,7 +249,7 @@ class Run:
         if self.record.level.last_resort:
             self._unfit = self._unfit or explain_unstoppable(self.record)
         for workload, why in found.skipped:
-            self.record = self.record.skip(workload, why, time.time())
+            self.record = self.record.skip(workload, why, self._around.now())
             if self.record.target.pods is not None:
                 self._unfit = why
 
@@ -333,7 +333,7 @@ class Run:
             self._fail(next(iter(reasons.values())))
             return
         for workload, why in reasons.items():
-            self.record = self.record.skip(workload, why, time.time())
+            self.record = self.record.skip(workload, why, self._around.now())
         self._save()
 
     def _adopt(self, step: Adopt) -> None:
@@ -358,7 +358,7 @@ class Run:
         if step.to is Phase.PROVED:
             self._stop.withdraw()
         if step.to is Phase.DONE:
-            record = replace(record, outcome=Outcome.SUCCEEDED, ended_at=time.time())
+            record = replace(record, outcome=Outcome.SUCCEEDED, ended_at=self._around.now())
         self.record = self._stamped(record)
         self._phase_began = self._around.clock()
         self._pause_s = FIRST_PAUSE_S
@@ -367,21 +367,21 @@ class Run:
 
     def _fail(self, why: Reason) -> None:
         log.warning("fence_level_failed", fence=self.record.id, level=self.record.level.level, reason=str(why))
-        self.record = machine.after_failure(self.record, why, time.time())
+        self.record = machine.after_failure(self.record, why, self._around.now())
         self._begin_level()
         self._save()
 
     def _signed(self, proof: Proof) -> Proof:
-        return replace(proof, by=self._around.me, at=time.time(), token=self._around.records.token)
+        return replace(proof, by=self._around.me, at=self._around.now(), token=self._around.records.token)
 
     def _stamped(self, record: FenceRecord) -> FenceRecord:
         token = self._around.records.token
         tokens = record.tokens if record.tokens[-1:] == (token,) else (*record.tokens, token)
-        step = StepTime(record.level.level, record.phase, time.time())
+        step = StepTime(record.level.level, record.phase, self._around.now())
         return replace(record, tokens=tokens, steps=(*record.steps, step))
 
     def _note(self, code: str, **data: object) -> None:
-        self.record = self.record.noted(code, time.time(), **data)
+        self.record = self.record.noted(code, self._around.now(), **data)
 
     def check_still_ours(self) -> None:
         """Raises when somebody else goes on with the fence, or nobody does any more."""

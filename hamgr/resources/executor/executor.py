@@ -91,6 +91,7 @@ class ExecutorDeps:
     host: Callable[[str], HostView] = _unknown_host
     templates: Callable[[str], SharedRecord | None] = lambda _instance: None
     answers_locally: Callable[[str, str, int], bool | None] = lambda _node, _uid, _port: None
+    now: Callable[[], float] = time.time
 
 
 @dataclass(slots=True)
@@ -442,7 +443,7 @@ class Executor:
 
     def _perform(self, run: _Run) -> None:
         """In a thread of its own: one action from beginning to end."""
-        began = time.time()
+        began = self._deps.now()
         status, result = self._outcome(run)
         self._primaries.note(run.op, result.rc)
         with self._wakeup:
@@ -467,10 +468,10 @@ class Executor:
         future: Future[OpResult] = Future()
 
         def perform() -> None:
-            began = time.time()
+            began = self._deps.now()
             status, result = self._outcome(run)
             took_ms = round((self._clock() - run.started_at) * 1000)
-            done = OpResult(op, result.rc, status, READ.masked(result.reason), began, time.time(), took_ms)
+            done = OpResult(op, result.rc, status, READ.masked(result.reason), began, self._deps.now(), took_ms)
             future.set_result(replace(done, attributes=result.attributes))
 
         threading.Thread(target=perform, name=f"look {op.name}", daemon=True).start()
@@ -673,7 +674,7 @@ class Executor:
     def _report_timeout(self, run: _Run) -> None:
         waited = run.op.timeout_ms / 1000
         reason = f"{run.op.task} of {run.op.name} on {run.op.node} did not end within {waited:g} s"
-        began = time.time() - (self._clock() - run.started_at)
+        began = self._deps.now() - (self._clock() - run.started_at)
         self._report(run, *self._out_of_time(run, reason), began)
 
     def _report(self, run: _Run, status: ExecStatus, result: ActionResult, began: float) -> None:
@@ -694,7 +695,7 @@ class Executor:
                 exec_status=status,
                 reason=READ.masked(result.reason),
                 started_at=began,
-                finished_at=time.time(),
+                finished_at=self._deps.now(),
                 exec_ms=round((now - run.started_at) * 1000),
                 queue_ms=round((run.started_at - run.queued_at) * 1000),
                 attributes={
