@@ -17,6 +17,7 @@ FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-cle
 _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
+_OLDEST_SIGN_S = 60.0  # a server may work on until its silent node is NotReady
 _PUBLISHED_S = 2.5  # from the end of an outage to the next status
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
@@ -88,8 +89,10 @@ class Reports:
                 yield from self._audit_said_down(downtime, [span for span, _ in spans])
         for span, is_upper_bound in spans:
             served_s = self._measure_served_s(span) - self._measure_blind_s(span)
-            if not is_upper_bound and served_s > _NOTICE_S:
-                yield f"{OVERSTATED}: {self._name} served for {served_s:.1f} s from {self._format(span)} 'or more'"
+            served_s += max(self._began - span.began, 0.0)  # it had served before its client began
+            if served_s > (_OLDEST_SIGN_S if is_upper_bound else _NOTICE_S):
+                said = f"{self._format(span)} '{'at most' if is_upper_bound else 'or more'}'"
+                yield f"{OVERSTATED}: {self._name} served for {served_s:.1f} s from {said}"
 
     def _audit_downtime(self, downtime, spans):
         """hamgr cannot know whether a server worked during a silence that ended before its verdict."""

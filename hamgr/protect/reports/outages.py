@@ -25,6 +25,7 @@ from hamgr.protect.reports.beginnings import Beginnings
 from hamgr.protect.reports.journal import Journal
 from hamgr.protect.reports.ledger import Ledger
 from hamgr.protect.reports.ledgers import Ledgers
+from hamgr.protect.reports.node_clocks import NodeClocks
 from hamgr.protect.reports.spans import Seen
 from hamgr.protect.reports.writers import is_ended_by, judge_data
 from hamgr.protect.sightings import name_server
@@ -35,6 +36,7 @@ from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.servers import is_probed
 from hamgr.protect.workloads.workload import Workload
 
+_FOUND = "it was found down on {}"
 _TAKEOVER_S = 5.0  # by then a new leader has checked the nodes of the outages that it inherits
 _DOUBT_S = 2.5  # a new server usually answers sooner; after that, the status admits that it cannot tell
 _WATCH_EVERY_S, _WATCH_SHARE = 3.0, 0.05  # between two notes that an outage lasts; the pause grows with its age
@@ -61,6 +63,7 @@ class Outages:
         self._watch = watch
         self._ledgers = ledgers
         self._beginnings = Beginnings(recorder, catalog, ledgers, watch)
+        self._clocks = NodeClocks(catalog.cache, observations, now)
         self._leads_since = now()
         self._last_leader_watched_until = self._ledgers.watched_until
 
@@ -71,7 +74,9 @@ class Outages:
             data |= {"pod": name_of(found.pod), "pod_uid": uid_of(found.pod)}
         if failover.served is not None:
             data["served_s"], data["restarts"] = failover.served
-        self._begin(failover, found.workload, found.why, found.start, data)
+        is_backdated = found.pod is not None and self._clocks.is_backdated(found.pod)
+        start = None if is_backdated and found.start and not found.start.is_bound else found.start
+        self._begin(failover, found.workload, found.why, start, data)
         if found.is_over:
             self._note_time_without_leader(failover, found.workload, 0.0)
 
@@ -85,6 +90,9 @@ class Outages:
         failover = check.failover
         workload = check.workload
         self._open_ledgers(failover, workload, None)  # a claim can join an outage that has begun
+        if self._clocks.is_behind(failover.source):
+            for ledger in self._list_ledgers(failover):
+                ledger.spans = _spans.withdraw_signs(ledger.spans, failover.began, _FOUND.format(failover.source))
         self._beginnings.note_node_loss(failover)
         for claim in failover.list_ledgers():
             ledger = self._ledgers.get(failover.workload, claim)
@@ -149,6 +157,8 @@ class Outages:
         self, failover: Failover, workload: Workload, cause: str, start: OutageStart | None, data: Mapping[str, Any]
     ) -> None:
         failover.account.cause = cause
+        if start is not None and not start.is_bound and self._clocks.is_behind(failover.source):
+            start = None
         if start is not None and self._observations.list_never_heard([failover.source]):
             start = start._replace(is_bound=False)  # the node may have died before this hamgrd started
         self._open_ledgers(failover, workload, start)
@@ -163,7 +173,7 @@ class Outages:
             ledger = self._ledgers.get(failover.workload, claim)
             if ledger.is_in_outage:
                 continue
-            ledger.spans = _spans.note_down_at(ledger.spans, found_at, f"it was found down on {failover.source}")
+            ledger.spans = _spans.note_down_at(ledger.spans, found_at, _FOUND.format(failover.source))
             if start is not None:
                 ledger.spans = _spans.note_down_at(ledger.spans, start.at, start.by)
             if start is not None and start.is_bound:

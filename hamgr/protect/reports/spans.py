@@ -90,6 +90,15 @@ def withdraw_bound(spans: Sequence[Span]) -> list[Span]:
     return [_forget_service(before, outage[0].since), *outage]
 
 
+def withdraw_signs(spans: Sequence[Span], found_at: float, by: str) -> list[Span]:
+    """Return the spans of an outage that counts only from when it was found, unless its beginning has a bound."""
+    before, outage = _split(spans)
+    at = round(min([found_at, *(span.since for span in outage[1:])]), 3)
+    if _find_bound(before) or outage[0].since >= at:
+        return list(spans)
+    return [*before, Span(Seen.DOWN, at, by), *outage[1:]]
+
+
 def find_start(spans: Sequence[Span]) -> Span:
     """Return the span with which an outage began at the earliest, or else the first that is down."""
     before, outage = _split(spans)
