@@ -131,7 +131,8 @@ class Outages:
     def _judge_claim(self, check: Checked, claim: str) -> Seen:
         """Return what this round shows of a claim that should be served."""
         if claim in check.servers:
-            return Seen.SERVING if self._certainly_serves(check.servers[claim]) else Seen.NOT
+            pod = check.servers[claim]
+            return Seen.SERVING if self._certainly_serves(pod) and not self._may_be_cut_off(pod) else Seen.NOT
         for pod in _select_users(check.ready, claim):
             if uid_of(pod) not in check.known_down:  # it has not been dialed yet, or a firewall may be in the way
                 return Seen.NOT
@@ -142,6 +143,11 @@ class Outages:
             if any(map(is_ready, elsewhere)):
                 return Seen.NOT
         return Seen.DOWN
+
+    def _may_be_cut_off(self, pod: Obj) -> bool:
+        """A kubelet's probe passes without the pod network. Only a dial, or the hamgrd there, shows that it works."""
+        is_dialed = name_server(pod) in self._watch.sightings.reached
+        return not is_dialed and node_of(pod) in self._observations.list_unheard()
 
     def _certainly_serves(self, pod: Obj) -> bool:
         sightings = self._watch.sightings
