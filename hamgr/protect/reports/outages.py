@@ -16,6 +16,7 @@ from hamgr.kube.objects import Obj, name_of, uid_of
 from hamgr.kube.pods import is_of_job, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.times import LATE_S
 from hamgr.protect.failover.facts import list_fenced_pods
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.news import Checked, WentDown
@@ -93,6 +94,7 @@ class Outages:
         if self._clocks.is_behind(failover.source):
             for ledger in self._list_ledgers(failover):
                 ledger.spans = _spans.withdraw_signs(ledger.spans, failover.began, _FOUND.format(failover.source))
+        self._note_suspicion(failover)
         self._beginnings.note_node_loss(failover)
         for claim in failover.list_ledgers():
             ledger = self._ledgers.get(failover.workload, claim)
@@ -186,6 +188,20 @@ class Outages:
                 ledger.spans = _spans.note_served_until(ledger.spans, start.at, start.by)
             if workload is not None:
                 self._ledgers.note_interrupted(workload, claim, self._watch.get_last_servers(workload.id).get(claim))
+
+    def _note_suspicion(self, failover: Failover) -> None:
+        """A pod's deletion is no bound if its node had fallen silent before, even if the node is never lost."""
+        if failover.account.has_lost_node or self._observations.sends_heartbeats(failover.source):
+            return
+        signs = self._observations.read_signs(failover.source)
+        is_unheard = failover.source in self._observations.list_unheard()
+        silent_s = signs.unheard_s if is_unheard else signs.unrenewed_s or 0.0
+        if not is_unheard and silent_s <= LATE_S:
+            return
+        for ledger in self._list_ledgers(failover):
+            start = _spans.find_start(ledger.spans)
+            if start.since > self._now() - silent_s:
+                ledger.spans = _spans.withdraw_bound(ledger.spans)
 
     # --- a change of leader ------------------------------------------------------------------------------------------
 
