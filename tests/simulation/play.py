@@ -43,6 +43,7 @@ class SimulatedPlay(Play):
             self._node = next(name for name, each in self._cluster.sandbox.machines.items() if not each.daemons)
         if self._schedule.has_attacher_pod:
             self._cluster.place_attacher(self._node)
+            time.sleep(_SETTLE_S)  # hamgr does not time the attaches of an attacher that has just started
         self._place_workloads()
         self._cluster.await_whole(len(self._workloads) + self._bystanders)
         time.sleep(_SETTLE_S)
@@ -63,6 +64,7 @@ class SimulatedPlay(Play):
         for each in self._others:
             each.start_client()
         self._start_clients(ExitStack())
+        cluster.sandbox.keeps_grace = schedule.seed % 2 == 0
         if schedule.closed_ports:
             cluster.sandbox.network.are_kubelet_ports_closed = True
         time.sleep(kernel.chance.uniform(0, 2))  # so that the fault meets the kubelets and daemons at other moments

@@ -166,8 +166,7 @@ class PodWorker:
         if self._is_deleted():
             self._record("Killing", f"Stopping container {name}", "Normal")
             metadata = self._kubelet.pods.get(self.uid, {}).get("metadata", {})
-            # After a forced deletion, the grace period depends on the version of the kubelet.
-            forced_s = kernel.chance.choice((0, self._pod["spec"]["terminationGracePeriodSeconds"]))
+            forced_s = self._pod["spec"]["terminationGracePeriodSeconds"] * machine.world.keeps_grace
             grace_s = metadata.get("deletionGracePeriodSeconds", forced_s)
         else:
             self._record("Killing", f"Container {name} failed liveness probe, will be restarted", "Normal")

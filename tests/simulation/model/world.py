@@ -17,10 +17,12 @@ class World:
     """status_s: between a kubelet's looks at its node's status.
 
     machines: also the removed ones. servers: every run of a workload's container so far.
+    keeps_grace: a pod that is deleted by force still gets its grace period, as with some versions of the kubelet.
     """
 
     def __init__(self, nodes, disk_s, status_s):
         self.status_s, self.node_names, self.machines, self.servers = status_s, [], {}, []
+        self.keeps_grace = True
         self.storage = Storage(self, disk_s)
         self.plane = ControlPlane(self.storage)
         self.api, self.is_api_stopped = self.plane.api, False
