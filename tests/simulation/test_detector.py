@@ -22,7 +22,7 @@ MOST_LOST_S = {
     "audit-counts-deleted-node": CRASH_S,
     "hung-disk-with-stalled-agents": 55 + CRASH_S,  # Kubernetes marks the node NotReady
     "api-outage-shrinks-incident": 115 + 25 + CRASH_S,  # the API server returns, and the node's Lease grows old
-    "returned-node-stays-closed": 30 + CRASH_S,  # the twin's outage
+    "returned-node-stays-closed": 30 + 25 + 7,  # the twin's outage, a new leader's wait for a Lease, and the attach
     "cut-from-other-nodes-stays-down": 120,
     "no-other-node-hears-the-node": 120,
     "node-hears-no-other-node": 120,
