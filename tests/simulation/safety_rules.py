@@ -84,8 +84,8 @@ _BEGINNINGS = {
     "kubelet-gets-a-turn": _rule(
         "The kubelet of a node that has just returned does not count as failed.",
         ("nodes/observations", "self._rejoined_at[node] = self._clock()", "pass"),
-        scenario="found/node-turns-unknown-as-it-returns",
-        audit="working-server-stopped",
+        test="unit/nodes/test_node_observations.py::"
+        "test_a_node_that_was_gone_before_this_leader_came_gets_time_to_renew_its_lease",
     ),
     "stale-view": _rule(
         "No fence begins on a stale view of the store or of Kubernetes.",
