@@ -17,7 +17,7 @@ FALSE_OK, FALSE_DOWN, FALSE_ALL_CLEAR = "false-ok", "false-down", "false-all-cle
 _EDGE_S = 0.5
 _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
-_OLDEST_SIGN_S = 60.0  # a server may work on until its silent node is NotReady
+_OLDEST_SIGN_S = 67.0  # a bound begins a renewal before the last Lease, and the node is NotReady 55 s after that
 _PUBLISHED_S = 2.5  # from the end of an outage to the next status
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
