@@ -25,6 +25,7 @@ from hamgr.kube.volumes import claims_of, in_use
 from hamgr.kube.workloads import PROTECTED
 from simulation.model.api import ATTACHMENTS, CLAIMS, NODES, PODS
 from simulation.model.pod_worker import name_volume
+from simulation.truth import LEASE_LATE_S, has_hamgrd
 
 FALSE_PROOF, UNRECORDED_ACT, OUT_OF_ORDER = "false-proof", "act-unrecorded", "out-of-order"
 EARLY_UNTAINT, DEPOSED, NOT_PROTECTED = "early-untaint", "deposed-leader-acts", "unprotected-touched"
@@ -244,8 +245,10 @@ class ActionAudits:
         members = self._list_members(at)
         lost = []
         for name in members:
-            silent_s = _measure_silence_s(self._world.machines[name], at)
-            if silent_s > max(least_s, 0) and not self._was_fenced(name, at):
+            machine = self._world.machines[name]
+            silent_s = _measure_silence_s(machine, at)
+            unseen_s = 0.0 if name == node or has_hamgrd(machine, at - silent_s) else LEASE_LATE_S
+            if silent_s > max(least_s, unseen_s) and not self._was_fenced(name, at):
                 lost.append(name)
         if 2 * len(lost) > len(members):
             self._report(MOST_NODES_LOST, f"hamgr began a fence of {node} while {' and '.join(lost)} were lost", at)

@@ -121,7 +121,7 @@ class Reports:
             if both.took_s > 0 and said.began >= downtime.began:  # an older status tells of the outage before
                 said_s += both.took_s
                 missing_s += both.took_s - sum(_overlap_s(both, span) for span in spans)
-        if missing_s > _PUBLISHED_S:
+        if missing_s > _PUBLISHED_S * max(sum(_overlap_s(downtime, span) > 0 for span in spans), 1):
             fact = f"the status said for {said_s:.1f} s that {self._name} was down, within {self._format(downtime)}"
             yield f"{SHRUNK}: {fact}, and the incident leaves out {missing_s:.1f} s of that"
 

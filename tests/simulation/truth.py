@@ -12,7 +12,7 @@ from simulation.model.machine import CSI, DEAF, MUTE, POD_NETWORK, RUNTIME
 
 SILENT, ABSENT, UNREACHABLE, BAD_DISK = "silent", "without a kubelet", "unreachable", "failing its disks"
 
-_LEASE_LATE_S = 11.5  # until a Lease that is renewed every 10 s is plainly late
+LEASE_LATE_S = 11.5  # until a Lease that is renewed every 10 s is plainly late
 _KUBELET_ROUND_S = 65.0  # hamgr dials the kubelet of a node that seems well once a minute
 _WAIT_S, _SLOW_WAIT_S = 2.0, 10.0  # for a silent node: on fast disks, and on slow ones or without any
 _VERDICT_S = 3.0  # from the end of that wait to the verdict
@@ -123,7 +123,7 @@ class Truth:
         """Return for how long an outage that begins now shows no sign, because no heartbeat can be missed."""
         if any(each.exit_code != 0 for each in machine.daemons[-1:]):
             return 0.0
-        return {SILENT: _LEASE_LATE_S, ABSENT: _LEASE_LATE_S, UNREACHABLE: _KUBELET_ROUND_S}.get(
+        return {SILENT: LEASE_LATE_S, ABSENT: LEASE_LATE_S, UNREACHABLE: _KUBELET_ROUND_S}.get(
             _name_trouble(machine), 0
         )
 

@@ -12,11 +12,11 @@ from hamgr.api.incident import text_of
 from hamgr.api.status import Finding
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.fencing.fencer.records import FenceRecord
-from hamgr.kube.objects import Obj, name_of, uid_of
+from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import is_of_job, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.nodes.observations import NodeObservations
-from hamgr.nodes.times import LATE_S
+from hamgr.nodes.times import LATE_S, PROOF_S
 from hamgr.protect.failover.facts import list_fenced_pods
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.news import Checked, WentDown
@@ -140,11 +140,16 @@ class Outages:
                 return Seen.NOT
         # A node that the last leader has declared lost may have returned since, with its pod still Ready.
         is_taking_over = check.failover.began < self._leads_since and self._now() - self._leads_since < _TAKEOVER_S
-        if is_taking_over and check.workload is not None:
-            elsewhere = [pod for pod in _select_users(check.workload.pods, claim) if pod not in check.ready]
-            if any(map(is_ready, elsewhere)):
+        for pod in _select_users(check.workload.pods if check.workload else (), claim):
+            if pod not in check.ready and is_ready(pod) and (is_taking_over or self._has_started_anew(check, pod)):
                 return Seen.NOT
         return Seen.DOWN
+
+    def _has_started_anew(self, check: Checked, pod: Obj) -> bool:
+        """A node can start a pod after its return, while it still counts as lost."""
+        run = Run.of(pod)
+        is_new = max(run.created_at + 1, run.ready_at) >= check.failover.began and not is_terminating(pod)
+        return is_new and self._observations.kubelet_lives(node_of(pod), PROOF_S)
 
     def _may_be_cut_off(self, pod: Obj) -> bool:
         """A kubelet's probe passes without the pod network. Only a dial, or the hamgrd there, shows that it works."""
