@@ -26,6 +26,7 @@ MOST_LOST_S = {
     "cut-from-other-nodes-stays-down": 120,
     "no-other-node-hears-the-node": 120,
     "node-hears-no-other-node": 120,
+    "no-other-node-hears-the-leader": 120,
 }
 
 

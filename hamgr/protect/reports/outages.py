@@ -152,9 +152,9 @@ class Outages:
         return is_new and self._observations.kubelet_lives(node_of(pod), PROOF_S)
 
     def _may_be_cut_off(self, pod: Obj) -> bool:
-        """A kubelet's probe passes without the pod network. Only a dial, or the hamgrd there, shows that it works."""
-        is_dialed = name_server(pod) in self._watch.sightings.reached
-        return not is_dialed and node_of(pod) in self._observations.list_unheard()
+        """A kubelet's probe passes without the pod network, and so does a dial from the pod's own node."""
+        node, is_dialed = node_of(pod), name_server(pod) in self._watch.sightings.reached
+        return self._observations.is_cut_off(node) or (not is_dialed and node in self._observations.list_unheard())
 
     def _certainly_serves(self, pod: Obj) -> bool:
         sightings = self._watch.sightings
