@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from math import inf
 from typing import Protocol
 
 from hamgr.api.status import Finding
@@ -20,7 +21,7 @@ from hamgr.nodes.observations import NodeObservations
 from hamgr.nodes.probes import Probes
 from hamgr.nodes.samples import Channel, Key, Result
 from hamgr.nodes.silent_nodes import SilentNodes
-from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, SUSPECT_S
+from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, STALE_S, SUSPECT_S
 from hamgr.nodes.verdict import Facts, Limits, judge
 
 _VISITS_PER_ROUND = 8
@@ -188,6 +189,8 @@ class NodeMonitor:
             if node == self._settings.node:
                 return f"the leader on {node} reaches no other hamgrd, so clients may not reach {node} either"
             return f"the hamgrd of {node} still has its lease, but does not answer the leader"
+        if membership is MembershipState.MEMBER and node not in self.silent_nodes.awaited and self._is_stale(node):
+            return f"the leader has had no heartbeat from {node} for several seconds"
         if membership is MembershipState.KUBELET:
             if self._observations.get_verdict(node).late_s and self._observations.sends_heartbeats(node):
                 return f"node {node} has lost the control plane, but its hamgrd still answers"
@@ -199,6 +202,11 @@ class NodeMonitor:
         if node in presumed and node != self._settings.node:
             return f"the leader has just started, and has not heard {node} yet"
         return ""
+
+    def _is_stale(self, node: str) -> bool:
+        """After a pause of this daemon no silence counts yet, but an old heartbeat shows nothing either."""
+        age_s = self._observations.read_signs(node).measure_age_s(Channel.HEARTBEAT)
+        return STALE_S <= age_s < inf and not self._observations.sends_heartbeats(node)
 
     def _has_protected_pod(self, node: str) -> bool:
         return self._protected is not None and self._protected.has_pod_on(node)

@@ -134,7 +134,8 @@ class Outages:
         """Return what this round shows of a claim that should be served."""
         if claim in check.servers:
             pod = check.servers[claim]
-            return Seen.SERVING if self._certainly_serves(pod) and not self._may_be_cut_off(pod) else Seen.NOT
+            is_certain = self._certainly_serves(pod) and not self._may_be_cut_off(check.failover, pod)
+            return Seen.SERVING if is_certain else Seen.NOT
         for pod in _select_users(check.ready, claim):
             if uid_of(pod) not in check.known_down:  # it has not been dialed yet, or a firewall may be in the way
                 return Seen.NOT
@@ -151,10 +152,12 @@ class Outages:
         is_new = max(run.created_at + 1, run.ready_at) >= check.failover.began and not is_terminating(pod)
         return is_new and self._observations.kubelet_lives(node_of(pod), PROOF_S)
 
-    def _may_be_cut_off(self, pod: Obj) -> bool:
+    def _may_be_cut_off(self, failover: Failover, pod: Obj) -> bool:
         """A kubelet's probe passes without the pod network, and so does a dial from the pod's own node."""
         node, is_dialed = node_of(pod), name_server(pod) in self._watch.sightings.reached
-        return self._observations.is_cut_off(node) or (not is_dialed and node in self._observations.list_unheard())
+        # The survivor of two nodes reaches no other either.
+        is_cut_off = self._observations.is_cut_off(node) and not failover.account.has_lost_node
+        return is_cut_off or (not is_dialed and node in self._observations.list_unheard())
 
     def _certainly_serves(self, pod: Obj) -> bool:
         sightings = self._watch.sightings

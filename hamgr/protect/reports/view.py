@@ -88,7 +88,7 @@ class FailoverView:
         lacks_pods = len(serving) < workload.replicas
         observed = [each for each in self.observed.get(name, ()) if lacks_pods or each.claims - served]
         for outage in observed:
-            if outage.is_planned:
+            if outage.is_planned and name not in self.unsure:
                 text = f"{count} while Kubernetes replaces its deleted pod: {outage.reason}"
                 yield Finding("workload-not-ready", text, WARNING, name, outage.node)
             else:
