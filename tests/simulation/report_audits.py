@@ -134,7 +134,8 @@ class Reports:
     def _says_down(self, finding):
         is_outage = finding.code in ("workload-down", "workload-not-ready") and finding.resource == self._name
         lacks_only_a_replica = re.search(r"has [1-9]\d* of \d+ pods ready:", finding.text)
-        return is_outage and "may be down" not in finding.text and not lacks_only_a_replica
+        is_doubt = re.search(r"may be down|replaces its deleted pod: pod \S+ is ready, but", finding.text)
+        return is_outage and not is_doubt and not lacks_only_a_replica
 
     def _has_warned_instead(self, downtime):
         """hamgr does not connect to a pod without a disk, so it can only say that a Ready one may be down."""
