@@ -17,6 +17,7 @@ from simulation.witness import WatchedProtectedWorkload, Witness
 
 _PREFIX = "db"
 _SETTLE_S, _REPORT_S = 20, 15
+_PROBE_WARNING_S = 140  # hamgr rightly warns for so long after a disk has hung
 _LATE_NEWS_S = 1.0  # until hamgr has received what a twist kept from it
 
 
@@ -72,6 +73,7 @@ class SimulatedPlay(Play):
         ended_at = max((gap.ended for each in (*self._workloads, *self._others) for gap in each.downtimes), default=0)
         ended_at = max([ended_at, *(gap.ended + _LATE_NEWS_S for gap in self._twists.blind)])
         cluster.within(_REPORT_S, lambda: cluster.statuses[-1][0] > ended_at)  # or an old status would pass for whole
+        cluster.within(_PROBE_WARNING_S, lambda: all(each.code != "probe-timed-out" for each in cluster.status().found))
         self._await_true_status()
         self._audit(time.time(), None)
         self.found += self._stops.audit(blows)
