@@ -445,9 +445,9 @@ def test_however_long_it_takes_to_read_a_large_cluster_the_leadership_is_renewed
     """The next leader would take as long: nobody would ever get to work."""
 
     def slowly(step: Any) -> Any:
-        def slow(*given: object) -> object:
+        def slow(*given: object, **named: object) -> object:
             time.sleep(1.6)
-            return step(*given)
+            return step(*given, **named)
 
         return slow
 
