@@ -10,6 +10,7 @@ import yaml
 
 from hamgr.cli.change import difference
 from hamgr.kube.objects import SECRET, labels_of, name_of, namespace_of
+from hamgr.resources.adoption.certificate import OPENSSL_COMMAND
 from hamgr.resources.adoption.steps import (
     PASSWORD_BYTES,
     Change,
@@ -58,7 +59,8 @@ def _describe(step: Step) -> Iterator[str]:
         case Create(kind, obj) if kind is SECRET:
             kubectl, name = f"kubectl -n {namespace_of(obj)}", name_of(obj)
             password = f'"$(openssl rand -hex {PASSWORD_BYTES})"'
-            yield f"{kubectl} create secret generic {name} --from-literal=password={password}"
+            certificate = f' --from-literal=tls.pem="$({OPENSSL_COMMAND})"' * step.has_certificate
+            yield f"{kubectl} create secret generic {name} --from-literal=password={password}{certificate}"
             yield from (f"{kubectl} label secret {name} {key}={value}" for key, value in labels_of(obj).items())
         case Create(kind, obj):
             yield f"Create {kind.name} {name_of(obj)} from the manifest below."

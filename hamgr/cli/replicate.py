@@ -36,7 +36,7 @@ What a pair costs:
   * The replica does not sync its relay log (sync_relay_log: false). If both servers crash, the pair waits for the
     primary's disk.
   * A second disk and a second server. All tables must be InnoDB. Other files on the claim are not copied.
-  * The server gets the database hamgr, for a write probe, and an account for the replica.
+  * The server gets the database hamgr, for a write probe, and two accounts: hamgr's and the replica's.
 Expected downtime: one restart. The replica is copied while the primary serves."""
 
 _FAILOVERS = {
@@ -51,6 +51,9 @@ is promoted.
 
 
 def _describe(replication: replicating.Replication, workload: Workload) -> str:
+    if replication.is_moving_over:
+        changes = difference(replication.before.text, replication.after.text, "cluster file", "with the account")
+        return f"{changes}\n\nBoth instances restart, one after the other. Expected downtime: one switchover.\n"
     if replication.is_written:
         return f"{replication.pairing.clone} is in the cluster file already. hamgr waits for its replica.\n"
     phases, zone = replication.list_phases(), f", in zone {replication.zone}" if replication.zone else ""
@@ -100,6 +103,7 @@ def _check(replication: replicating.Replication, *, only_prints: bool) -> None:
 )
 @click.option("--anyway", is_flag=True, help="Accept that the loss of one zone would stop hamgr.")
 @click.option("--helm", is_flag=True, help="Change a workload that Helm manages. Upgrades then need `post-render`.")
+@click.option("--own-account", is_flag=True, help="Give hamgr its own account in an existing pair. A new pair has one.")
 @handover_options
 @click.pass_context
 def replicate(
@@ -112,6 +116,7 @@ def replicate(
     anyway: bool,
     failover: str | None = None,
     helm: bool = False,
+    own_account: bool = False,
     namespace: str,
     yes: bool,
     dry_run: bool,
@@ -123,8 +128,8 @@ def replicate(
     """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         found, tool = handover.workload, find_manager(handover.workload.obj)
-        replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway, failover))
-        changes_workload = not (replication.is_return and is_adopted(found.obj))
+        replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway, failover, own_account))
+        changes_workload = not (replication.is_moving_over or (replication.is_return and is_adopted(found.obj)))
         only_prints = dry_run or bool(tool and changes_workload and not (helm and tool == "Helm"))
         _check(replication, only_prints=only_prints)
         rehearse_phases(replication.list_phases(), handover, leader, only_prints=only_prints)

@@ -46,6 +46,9 @@ def follow(stage, verb, options=""):
                 remove_entries(shell(stage, "hamgr config show"), found[1].split(", ")) if found[1] else documents[-1]
             )
             shell(stage, f"cat >cluster.yaml <<'END'\n{text}END\nhamgr apply --yes -f cluster.yaml")
+        elif found := re.search("run there: (.*)", line):
+            stage.wait(stage._answers, PATIENCE_S, line)
+            stage.query(found[1])
         elif re.search("can take over|is in sync", line):
             stage.await_pair()
         elif not line.endswith(":"):  # such a line introduces a command

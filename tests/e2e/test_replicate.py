@@ -5,13 +5,14 @@ import signal
 
 import pytest
 from fixtures.back_end import IS_REAL
-from fixtures.mariadb_cluster import running
+from fixtures.mariadb_cluster import running, shell
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
 from hamgr_sandbox.demo.cluster import NAMESPACE, NotInTime
 from hamgr_sandbox.node.containers import kill_container
 
 from hamgr.kube.objects import DEPLOYMENT, PVC, SECRET, STATEFUL_SET, annotations_of, uid_of
 from hamgr.kube.volumes import claims_of
+from hamgr.resources.executor.sets import OWN_ACCOUNT
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(1200)]
 
@@ -150,3 +151,23 @@ def test_the_commands_in_the_status_replace_a_lone_primary_whose_zone_is_lost(tm
         stage.order(*accept_loss, "--yes")
         with stage.writing(1):
             assert stage.query("SELECT @@server_id") == [(2,)]
+
+
+def test_an_earlier_pair_moves_to_hamgrs_own_account_and_then_needs_no_root(tmp_path):
+    with running(ZonedCluster(tmp_path / "sandbox", "aab", verb="")) as stage, stage.writing(2) as await_rows:
+        stage.query("INSTALL SONAME 'simple_password_check'")
+        stage.convert("replicate")
+        stage.order("set", "mariadb-db", "account_secret=", "copy_tls_secret=", "--yes")
+        stage.wait(lambda: "pair-keys" not in str([pod["spec"] for pod in stage.pods()]), PATIENCE_S, "old pods")
+        stage.await_pair()
+        shell(stage, "kubectl delete secret mariadb-pair-keys")
+        stage.query(f"DROP USER {OWN_ACCOUNT}")
+
+        stage.convert("replicate", "--own-account")
+        stage.await_pair()
+        stage.query("REVOKE SUPER, PROCESS, RELOAD, REPLICATION SLAVE ADMIN, REPLICATION MASTER ADMIN ON *.* FROM root")
+        stage.switch_over()
+        await_rows()
+        stage.await_pair()
+        stage.convert("unreplicate")
+        stage.assert_single()

@@ -1,12 +1,61 @@
-"""The accounts of a set: the one by which replicas log in is made and kept by hamgr, where its own may do that."""
+"""The two accounts of a set: hamgr's own, and the one by which replicas log in.
+
+Both get their password as a hash. A server's password rules cannot judge that, so none can refuse it.
+"""
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import replace
 
-from hamgr_agents.sql import Login, Session, unlogged
+from hamgr.resources.executor.sets import OWN_ACCOUNT
+from hamgr_agents.sql import Session, code_of, is_not_allowed, unlogged
 
-_ACCESS_DENIED = (1045, 1698)
+_UNUSABLE = (1045, 1698, 1820, 1862, 4151)  # the password is wrong or has expired, or the account is locked
+_SHUT_OUT = (*_UNUSABLE, 1130, 1226)  # also: no account may log in from there, or this one is at a limit
+_NO_LIMITS = "MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS 0"
+_ALL_PRIVILEGES = 2**39 - 1  # in MariaDB 10.11; later releases have more
+
+
+def _make_grant(privileges: str, options: str) -> str:
+    """Return a statement that creates or repairs the account @user, with the password hash @hash."""
+    has_rules = "EXISTS (SELECT 1 FROM information_schema.plugins WHERE plugin_type = 'PASSWORD VALIDATION')"
+    relax, restore = (f"IF is_strict THEN SET GLOBAL strict_password_validation = {on}; END IF;" for on in (0, 1))
+    grant = f"'GRANT {privileges} ON *.* TO ', QUOTE(@user), ' IDENTIFIED BY PASSWORD ', QUOTE(@hash), ' {options}'"
+    return (
+        f"BEGIN NOT ATOMIC DECLARE is_strict BOOL DEFAULT @@strict_password_validation AND {has_rules}; "
+        f"DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN {restore} RESIGNAL; END; "
+        f"{relax} EXECUTE IMMEDIATE CONCAT({grant}); {restore} "
+        "EXECUTE IMMEDIATE CONCAT('ALTER USER ', QUOTE(@user), ' ACCOUNT UNLOCK PASSWORD EXPIRE NEVER'); END"
+    )
+
+
+REPAIR_OWN_ACCOUNT = (
+    f"SET @user = '{OWN_ACCOUNT}'; "
+    + _make_grant("ALL", f"REQUIRE NONE WITH GRANT OPTION {_NO_LIMITS} MAX_STATEMENT_TIME 0").replace(" NOT ATOMIC", "")
+    + ";"
+)
+"""For account.sh, which puts it into a block and sets @hash."""
+IS_OWN_ACCOUNT_STORED = (
+    f"EXISTS (SELECT 1 FROM mysql.global_priv WHERE user = '{OWN_ACCOUNT}' AND host = '%' "
+    "AND JSON_VALUE(priv, '$.authentication_string') = BINARY @hash AND JSON_VALUE(priv, '$.password_lifetime') = 0 "
+    "AND JSON_VALUE(priv, '$.password_last_changed') > 0 AND NOT JSON_CONTAINS(priv, '{\"account_locked\": true}') "
+    "AND NOT IFNULL(JSON_VALUE(priv, '$.ssl_type'), 0) > 1 AND priv NOT REGEXP '\"max_[a-z_]+\": ?-?[1-9]' "
+    f"AND CAST(JSON_VALUE(priv, '$.access') AS UNSIGNED) & {_ALL_PRIVILEGES} = {_ALL_PRIVILEGES})"
+)
+"""A start writes nothing if this is true, because the disk may be full."""
+
+
+def explain_lockout(error: Exception, user: str, namespace: str, pod: str) -> str:
+    """Return the remedy if the error says that hamgr's account does not work, or else an empty string."""
+    if code_of(error) not in _SHUT_OUT and not is_not_allowed(error):
+        return ""
+    if user == OWN_ACCOUNT:
+        return f"A new pod repairs hamgr's account: run `kubectl delete pod -n {namespace} {pod}`"
+    return (
+        f"Let {user} log in from other hosts again, with the password and the privileges that it had. Then give hamgr "
+        "an account of its own (docs/modes/replication.md#accounts)"
+    )
 
 
 def keep_replica_account(master: Session, account: str, password: str, *, tls: bool = False) -> None:
@@ -20,31 +69,38 @@ def keep_replica_account(master: Session, account: str, password: str, *, tls: b
     """
     import pymysql
 
-    own: Login = replace(master.login, user=account, password=password)
-    logs_in = False
-    try:
-        with Session(own) as session:
-            logs_in = True
-            if tls == any("REQUIRE SSL" in str(grant) for (grant,) in session.rows("SHOW GRANTS")):
-                return
-    except pymysql.MySQLError as error:
-        if error.args[:1] not in [(code,) for code in _ACCESS_DENIED]:
-            raise
+    found = _describe_account(master, account, password)
+    can_replicate = "REPLICATION SLAVE" in found.replace("REPLICATION SLAVE ADMIN", "") or "ALL PRIVILEGES" in found
+    if can_replicate and "PASSWORD EXPIRE NEVER" in found and tls == ("REQUIRE SSL" in found):
+        return
+    digest = hashlib.sha1(hashlib.sha1(password.encode()).digest()).hexdigest()  # MariaDB's PASSWORD()
     try:
         with unlogged(master):
-            master.run("CREATE USER IF NOT EXISTS %s@'%%' IDENTIFIED BY %s", account, password)
-            master.run(f"ALTER USER %s@'%%' IDENTIFIED BY %s REQUIRE {'SSL' if tls else 'NONE'}", account, password)
-            master.run("GRANT REPLICATION SLAVE ON *.* TO %s@'%%'", account)
+            master.rows("SET SESSION sql_mode = '', @user = %s, @hash = %s", account, f"*{digest.upper()}")
+            master.run(_make_grant("REPLICATION SLAVE", f"REQUIRE {'SSL' if tls else 'NONE'}"))
     except pymysql.MySQLError as error:
         barred = f"{master.login.user} may not change that ({error.args[-1]})"
-        if not logs_in:
+        if not found:
             raise PermissionError(
                 f"account {account} cannot log in with the password of its Secret, and {barred}: give it that password "
                 "on the master, and REPLICATION SLAVE"
             ) from error
-        if not tls:
+        if "REQUIRE SSL" in found and not tls:
             told = (
                 f"account {account} requires TLS, which is not enabled on every instance, and {barred}: give it "
                 "REQUIRE NONE"
             )
             raise PermissionError(told) from error
+
+
+def _describe_account(master: Session, account: str, password: str) -> str:
+    """Return the statements that would create the account, or an empty string if it cannot log in and work."""
+    import pymysql
+
+    try:
+        with Session(replace(master.login, user=account, password=password)) as session:
+            return " ".join(str(row[0]) for row in (*session.rows("SHOW CREATE USER"), *session.rows("SHOW GRANTS")))
+    except pymysql.MySQLError as error:
+        if code_of(error) not in _UNUSABLE:
+            raise
+        return ""

@@ -17,8 +17,10 @@ from typing import Any
 from hamgr.kube.expansion import escape_references
 from hamgr.kube.objects import Obj
 from hamgr.kube.server_container import find_server_container, list_server_options, locate_data
+from hamgr.resources.executor.sets import OWN_ACCOUNT
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
+from hamgr_agents.replication.accounts import IS_OWN_ACCOUNT_STORED, REPAIR_OWN_ACCOUNT
 from hamgr_agents.replication.server_command import explain_dropped_arguments, list_words
 from hamgr_agents.replication.settings import INIT_FILE, at_start, choose_threads, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
@@ -31,6 +33,7 @@ REPLACED = "HAMGR_REPLACED"
 SEEDED = "HAMGR_SEED"
 EXPORT = "HAMGR_EXPORT"
 _GUARD = "HAMGR_GUARD"
+_ACCOUNT = "HAMGR_ACCOUNT"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
 EMPTY = 69
@@ -38,7 +41,8 @@ EMPTY = 69
 _SCRIPTS = Path(__file__).parent
 CERTIFICATES = "/etc/hamgr-tls"
 """Where the servers find ca.crt, tls.crt and tls.key."""
-_TLS_VOLUME = "hamgr-tls"
+_TLS_VOLUME, _COPY_TLS_VOLUME = "hamgr-tls", "hamgr-copy-tls"
+COPY_PEM = "tls.pem"
 _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
 _REPORT_USER, _REPORT_HOST = "--report-user=", "--report-host="
 _DONOR_RESOURCES = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
@@ -88,6 +92,7 @@ class Server:
     threads: int | None = None  # None: by the container's memory limit
     container: str = ""  # name of the server's; empty: the first that writes to a claim
     tls: str = ""
+    copy_tls: str = ""  # the Secret with `COPY_PEM`, which only the scripts use, and only without `tls`
     trusts_creators: bool = True
 
 
@@ -103,8 +108,11 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     )
     arguments += (f"{_REPORT_USER}{server.replica.user}",)
     if server.tls:
-        _mount_certificates(spec, main, server.tls)
+        _mount_certificates(spec, main, _TLS_VOLUME, {"secretName": server.tls})
         arguments += certificate_arguments(CERTIFICATES)
+    elif server.copy_tls:
+        files = [{"key": COPY_PEM, "path": name} for name in ("ca.crt", "tls.crt", "tls.key")]
+        _mount_certificates(spec, main, _COPY_TLS_VOLUME, {"secretName": server.copy_tls, "items": files})
     main["args"] = [*(main.get("args") or []), *arguments]
     common = {key: main[key] for key in _KEPT if key in main}
     variables = [
@@ -113,7 +121,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         {"name": "HAMGR_SET", "value": escape_references(server.replica.user)},
         {"name": "HAMGR_HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
         {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
-        {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
+        {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls or server.copy_tls else ""},
     ]
     prepare: Obj = {
         **common,
@@ -160,6 +168,11 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     _mount_passwords(spec, donor, server)
     add_stop_hook(main, donor, _script("pre_stop.sh"))
     donor["env"].append({"name": _GUARD, "value": _script("commit_guard.sh")})
+    if server.admin.user == OWN_ACCOUNT:
+        own = [{"name": name, "value": value} for name, value in make_account_variables().items()]
+        donor["env"] += [*own, {"name": "HAMGR_INIT_FILE", "value": INIT_FILE}]
+        prepare["env"] += [*own, {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS}]
+        prepare["volumeMounts"] = list(donor["volumeMounts"])
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
     spec["initContainers"] = [*(spec.get("initContainers") or []), prepare]
@@ -188,8 +201,36 @@ def find_data_directory(spec: Mapping[str, Any], container: str) -> str:
 
 def certificates_of(pod: Mapping[str, Any]) -> str:
     """The Secret with the certificates of an instance's pod; empty: it has none."""
+    return _find_secret(pod, _TLS_VOLUME)
+
+
+def find_copy_certificate(pod: Mapping[str, Any]) -> str:
+    """Return the Secret with the certificate that only the pod's scripts use, or an empty string."""
+    return _find_secret(pod, _COPY_TLS_VOLUME)
+
+
+def _find_secret(pod: Mapping[str, Any], name: str) -> str:
     volumes = pod["spec"].get("volumes") or []
-    return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == _TLS_VOLUME), "")
+    return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == name), "")
+
+
+def make_account_variables() -> dict[str, str]:
+    """Return the variables with which a pod's scripts keep hamgr's own account."""
+    return {
+        _ACCOUNT: _script("account.sh"),
+        "HAMGR_REPAIR": REPAIR_OWN_ACCOUNT,
+        "HAMGR_IS_STORED": IS_OWN_ACCOUNT_STORED,
+    }
+
+
+def find_account_secret(pod: Mapping[str, Any]) -> str:
+    """Return the Secret with the password of hamgr's own account, or an empty string if the pod has no such account."""
+    if not any(
+        each["name"] == _ACCOUNT for container in pod["spec"]["containers"] for each in container.get("env") or []
+    ):
+        return ""
+    (volume,) = (each for each in pod["spec"]["volumes"] if each["name"] == _PASSWORDS_VOLUME)
+    return str(volume["projected"]["sources"][0]["secret"]["name"])
 
 
 def has_commit_guard(pod: Mapping[str, Any]) -> bool:
@@ -275,12 +316,12 @@ def _refuse_init_file(main: Obj) -> None:
             )
 
 
-def _mount_certificates(spec: Obj, main: Obj, secret: str) -> None:
+def _mount_certificates(spec: Obj, main: Obj, name: str, secret: Obj) -> None:
     """Into the server's container, and so into the others, which have its mounts. For all to read: an entry
     point that becomes the user mysql gives up the pod's fsGroup."""
-    volume = {"name": _TLS_VOLUME, "secret": {"secretName": secret, "defaultMode": 0o444}}
+    volume = {"name": name, "secret": {**secret, "defaultMode": 0o444}}
     spec["volumes"] = [*(spec.get("volumes") or []), volume]
-    mount = {"name": _TLS_VOLUME, "mountPath": CERTIFICATES, "readOnly": True}
+    mount = {"name": name, "mountPath": CERTIFICATES, "readOnly": True}
     main["volumeMounts"] = [*(main.get("volumeMounts") or []), mount]
 
 

@@ -40,7 +40,8 @@ _SLOW = "it needs more time"
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
 _CLIENTS = (
-    f"id <> CONNECTION_ID() AND NOT id <=> {GUARD_SESSION} AND command NOT IN "
+    f"id <> CONNECTION_ID() AND NOT id <=> {GUARD_SESSION} "
+    "AND NOT id <=> IS_USED_LOCK('hamgr-account') AND command NOT IN "
     "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
     "AND user NOT IN ('system user', 'event_scheduler')"
 )
@@ -61,7 +62,7 @@ class Unapplied(NotYet):
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """Whom a replica follows, and by which account. ca: a file on the replica's side; empty: no TLS."""
+    """Whom a replica follows, and by which account. ca: a file on the replica's side; empty: no issuer is verified."""
 
     host: str
     port: int
@@ -112,12 +113,13 @@ def follow(session: Session, source: Source) -> None:
         _note_last_statement(session, now)
     apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
-    tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
+    # Without an authority, the replica uses TLS if the source offers it, and accepts any certificate.
+    tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0"
     to = (
         "CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %s, MASTER_USER = %s, MASTER_PASSWORD = %s, "
         "MASTER_CONNECT_RETRY = 1, MASTER_USE_GTID = slave_pos" + tls
     )
-    told = (source.host, source.port, source.user, source.password, *([source.ca] if source.ca else []))
+    told = (source.host, source.port, source.user, source.password, source.ca)
     try:
         session.run(to, *told)
     except pymysql.MySQLError as error:

@@ -23,20 +23,24 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import address_of, has_ended
 from hamgr.kube.volumes import UnusableVolume, claims_of
 from hamgr.resources.executor.agent import PREVIEW, ActionContext
-from hamgr.resources.executor.sets import STOPPED
+from hamgr.resources.executor.sets import OWN_ACCOUNT, STOPPED
 from hamgr_agents.audit import format_tables, list_fragile_tables
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind
+from hamgr_agents.passwords import PasswordSource
 from hamgr_agents.pod_template import TemplateError
 from hamgr_agents.reachability import find_witness
 from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
 from hamgr_agents.replication.instance_pod import (
     CERTIFICATES,
+    COPY_PEM,
     SEEDED,
     certificates_of,
     count_crashes,
     data_claim,
+    find_account_secret,
+    find_copy_certificate,
     reports_as,
     reports_damage,
 )
@@ -229,14 +233,23 @@ class SetAccess(MariaDbAgent):
                 yield pod
 
     def login(self, ctx: ActionContext, pod: Obj) -> Login:
-        """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
+        """By the pod's account and certificates, which may be older than the parameters. Raises as `secret_value`."""
         secret = certificates_of(pod)
         ca = authorities(self.secret_value(ctx, secret, "ca.crt")) if secret else ""
-        return replace(super().login(ctx, pod), ca=ca, reports_as=reports_as(pod) if is_blind(ctx) else None)
+        reports = reports_as(pod) if is_blind(ctx) else None
+        user = OWN_ACCOUNT if find_account_secret(pod) else ctx.text("user")
+        return replace(super().login(ctx, pod), user=user, ca=ca, reports_as=reports)
+
+    def password_source(self, ctx: ActionContext, pod: Obj) -> PasswordSource:
+        secret = find_account_secret(pod)
+        return PasswordSource(secret, "password") if secret else super().password_source(ctx, pod)
 
     def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
         """Raises as `secret_value`."""
         plain, secret = Sidecar(address_of(pod), copy_port_of(ctx), key), certificates_of(pod)
+        if own := find_copy_certificate(pod):
+            pem = self.secret_value(ctx, own, COPY_PEM)
+            return replace(plain, ca=authorities(pem), identity=pem)
         if not secret:
             return plain
         ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from hamgr.cib.ocf import RUNS, Ocf
 from hamgr.kube.errors import Barred, KubeError, Unavailable
+from hamgr.kube.objects import pod_name
 from hamgr.kube.pods import Judgment, PodState, node_of
 from hamgr.resources.executor.agent import ActionContext, ActionResult
 from hamgr.resources.executor.sets import (
@@ -36,7 +37,7 @@ from hamgr_agents.mariadb import port_of
 from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import access
 from hamgr_agents.replication import drift
-from hamgr_agents.replication.accounts import keep_replica_account
+from hamgr_agents.replication.accounts import explain_lockout, keep_replica_account
 from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.instance_pod import reports_as
 from hamgr_agents.replication.isolation import part_from_lost_master
@@ -61,7 +62,7 @@ from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.roles import InstanceRoles
 from hamgr_agents.set_agent.start import InstanceStart
 from hamgr_agents.set_agent.stray_writes import StrayWrites
-from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
+from hamgr_agents.sql import Login, Session, end_late_session, is_silence, said, writing
 
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _HOUR_S = 3600.0
@@ -181,7 +182,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""
         import pymysql
 
-        promoted, seen = role_of(ctx) == PROMOTED, None
+        promoted, seen, login = role_of(ctx) == PROMOTED, None, None
         try:
             group = self._group(ctx)
             login = group.locate(group.me)
@@ -249,13 +250,12 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 # After a refresh nothing else says so, and its clients would be cut off.
                 promoted, result = True, replace(result, attributes=promotion_score(ctx.instance, SCORE_MASTER))
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
-            waits = (
-                write_attributes(ctx, _why_stuck(seen), untended=said(error)) if promoted else write_attributes(ctx, "")
-            )
+            why = _explain_failure(ctx, login, error)
+            waits = write_attributes(ctx, _why_stuck(seen), untended=why) if promoted else write_attributes(ctx, "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
             hangs = seen is None and isinstance(error, pymysql.MySQLError | OSError) and is_silence(error)
             score = unpromotable(ctx) if hangs and ctx.interval_ms and not promoted else {}
-            attributes = {**result.attributes, **state_attribute(ctx, said(error)), **waits, **reads, **score}
+            attributes = {**result.attributes, **state_attribute(ctx, why), **waits, **reads, **score}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
         attributes = dict(
             instance_attributes(ctx, self._score(ctx, record, state), state.told, state.reads, state.kind)
@@ -296,6 +296,12 @@ def _note_commit_guard(group: Group, record: SetRecord, seen: Seen) -> SetRecord
     if record.unguarded == unguarded:
         return record
     return group.update(lambda now: replace(now, unguarded=unguarded) if now.master == group.me else now)
+
+
+def _explain_failure(ctx: ActionContext, login: Login | None, error: Exception) -> str:
+    """Return an error's words, with the remedy if hamgr is locked out of this instance."""
+    remedy = login and explain_lockout(error, login.user, ctx.text("namespace"), pod_name(ctx.name, ctx.node))
+    return f"{said(error)}. {remedy}" if remedy else said(error)
 
 
 def _why_stuck(master: Seen | None) -> str:

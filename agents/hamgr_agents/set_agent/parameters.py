@@ -15,6 +15,11 @@ SET_PARAMETERS = (
     Parameter("replica_secret", "Secret with its password", required=True),
     Parameter("replica_secret_key", "Key of that password in the Secret", default="password"),
     Parameter(
+        "account_secret",
+        "Secret whose key password is for an account of hamgr's own, which each pod creates and repairs. It replaces "
+        "user and secret.",
+    ),
+    Parameter(
         "on_replica_loss",
         "What the primary does when no replica acknowledges. degrade: it commits alone; block: writes wait.",
         type="select",
@@ -100,8 +105,13 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "tls_secret",
-        "Secret with ca.crt, tls.crt and tls.key. Enables TLS for replication, seeding and hamgr's queries. Default: "
-        "no TLS.",
+        "Secret with ca.crt, tls.crt and tls.key. Enables TLS for replication, seeding and hamgr's queries, and "
+        "replaces the server's own certificates.",
+    ),
+    Parameter(
+        "copy_tls_secret",
+        "Secret whose key tls.pem has a self-signed certificate and its key. Without tls_secret, it enables TLS for "
+        "seeding alone, and the server keeps its own certificates.",
     ),
     Parameter(
         "container", "Name of the server's container in the template. Default: the first that writes to a claim."

@@ -18,6 +18,7 @@ _SET_AFTER_START: dict[str, int | str] = {
     "rpl_semi_sync_slave_enabled": 1,
     **{f"replicate_{name}": "" for name in (*FILTERS, "rewrite_db")},
 }
+_KEY_FILES = ("ssl_cert", "ssl_key", "ssl_ca", "file_key_management_filename")
 _SWITCHES = {"ON": "1", "OFF": "0"}
 
 
@@ -40,6 +41,12 @@ def find_lost_behavior(session: Session, variables: Variables) -> Iterator[str]:
         yield "it is read-only, and a set's primary would take writes: turn read_only off first"
     if file := variables["init_file"]:
         yield f"it runs {file} at each start, and a set would not: remove init_file from its configuration"
+    data = PurePosixPath(variables["datadir"])
+    if local := [name for name in _KEY_FILES if variables.get(name) and (data / variables[name]).is_relative_to(data)]:
+        yield (
+            f"the replica would lack the files of {', '.join(local)}, which are in the data directory: mount them from "
+            "a Secret first"
+        )
     if session.rows("SHOW ALL SLAVES STATUS"):
         yield "it replicates from another server, and a set would end that: run STOP SLAVE and RESET SLAVE ALL first"
     if variables["event_scheduler"] == "ON" and (dormant := _list_replica_events(session)):

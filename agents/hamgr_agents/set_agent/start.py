@@ -14,7 +14,7 @@ from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, PVC, Obj,
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, claims_of, volume_of
 from hamgr.resources.executor.agent import ActionContext, ActionResult
-from hamgr.resources.executor.sets import FIT, PROMOTED, Peer
+from hamgr.resources.executor.sets import FIT, OWN_ACCOUNT, PROMOTED, Peer
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateNotThere
@@ -125,11 +125,8 @@ class InstanceStart(SetAccess):
             record, number = from_json(ctx.record.read()), ctx.number or 0
         except ValueError as error:
             raise TemplateNotThere(str(error)) from error
-        admin = self.password_source(ctx, template)
         server = Server(
-            admin=Account(
-                ctx.text("user"), admin.secret, admin.key, admin.literal, admin.from_file, admin.expanded_from
-            ),
+            admin=self._choose_admin(ctx, template),
             replica=Account(replica_user_of(ctx), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
             port=port_of(ctx),
             copy_port=copy_port_of(ctx),
@@ -137,6 +134,7 @@ class InstanceStart(SetAccess):
             threads=ctx.integer("replica_threads"),
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
+            copy_tls=ctx.text("copy_tls_secret"),
             trusts_creators=ctx.flag("trust_function_creators"),
         )
         donors = [_donor_at(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]
@@ -146,6 +144,12 @@ class InstanceStart(SetAccess):
         if seed and not is_ordered_by_operator(seed) and _has_stray_writes(ctx, template):
             seed = ""  # it was requested before those writes
         return with_instance(template, Instance(number, self._replaced(ctx, record), seed, donors), server)
+
+    def _choose_admin(self, ctx: ActionContext, template: Obj) -> Account:
+        if secret := ctx.text("account_secret"):
+            return Account(OWN_ACCOUNT, secret, "password")
+        found = self.password_source(ctx, template)
+        return Account(ctx.text("user"), found.secret, found.key, found.literal, found.from_file, found.expanded_from)
 
     def park(self, ctx: ActionContext) -> ActionResult:
         """Refused while something is to be done to the data once: a parked pod starts at some time later, when that may

@@ -141,6 +141,15 @@ class Pairing:
         return f"{self.stem}-pair"
 
     @property
+    def keys_name(self) -> str:
+        """Of the Secret for hamgr's own account and for copies."""
+        return f"{self.stem}-pair-keys"
+
+    @property
+    def key_params(self) -> dict[str, str]:
+        return {"account_secret": self.keys_name, "copy_tls_secret": self.keys_name}
+
+    @property
     def claims(self) -> tuple[str, str]:
         first, second = (for_instance({"claim": self.claim}, f"disk:{number}")["claim"] for number in (0, 1))
         return first, second
@@ -165,6 +174,11 @@ class Pairing:
         """password: empty for a step, which chooses one when it creates the Secret."""
         data = {"stringData": {"password": password}} if password else {}
         return {"apiVersion": "v1", "kind": "Secret", "metadata": self._make_metadata(namespace), **data}
+
+    def make_keys(self, namespace: str) -> Obj:
+        """Return the Secret `keys_name`, which a step fills."""
+        metadata = self._make_metadata(namespace) | {"name": self.keys_name}
+        return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata}
 
     def make_budget(self, namespace: str = "") -> Obj:
         """It makes a drain wait for the switchover."""
@@ -212,6 +226,8 @@ class Pairing:
         workload: Workload,
         services: Sequence[str],
         marked: Mapping[str, str] | None = None,
+        *,
+        has_keys: bool = True,
     ) -> str:
         """Return the cluster file with the set. marked: the parameters that its server had last, if they are known."""
         where = {} if workload.namespace == file.namespace else {"namespace": workload.namespace}
@@ -219,6 +235,7 @@ class Pairing:
         found = guess_settings(workload) | dict(self.login) | dict(self.kept)
         settings = {"promote_after": "replication-proof", "sync_relay_log": False}
         settings |= {key: _to_yaml(key, value) for key, value in found.items() if _USUAL.get(key) != value}
+        settings |= self.key_params if has_keys else {}
         if marked:
             settings = {key: _to_yaml(key, value) for key, value in marked.items()}
         elif self.failover:

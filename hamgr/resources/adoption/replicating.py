@@ -35,6 +35,7 @@ from hamgr.kube.workloads import LABEL_PROTECT, format_id
 from hamgr.nodes.node_set import WATCHED_ONLY
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import ClusterText, Leader
+from hamgr.resources.adoption.own_account import add_keys, list_move_phases
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pair_pod import describe_companions, find_pod_obstacles
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PLAIN, PROTECTED, Pairing
@@ -53,6 +54,7 @@ class Wishes:
     same_zone: bool = False
     anyway: bool = False
     failover: str | None = None
+    own_account: bool = False
 
 
 class Replication:
@@ -88,6 +90,9 @@ class Replication:
         ids = set() if self.is_written else {each.id for each in find_resources(self.before.file, workload)}
         self._without, self._removal = remove_resources(leader, self.before, ids, f"stop {workload} for a pair")
         self.after = self.before if self.is_written else self._add_set()
+        self.is_moving_over = wishes.own_account and self.is_written
+        if self.is_moving_over:
+            self.after = add_keys(leader, self.before, pairing)
         self.zone = ""
         self._objects = list(self._list_missing_objects(wishes))
 
@@ -127,7 +132,9 @@ class Replication:
         marked = next((each.params for each in self._marks.values() if each.params and each.copy), None)
         if marked and self._wanted_failover:
             marked = {**marked, "failover": self._wanted_failover}
-        text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names, marked)
+        has_keys = not self.is_return or self.pair.find(SECRET, self.pairing.keys_name) is not None
+        file, workload = self.before.file, self._workload
+        text = self.pairing.add_set(self._without.text, file, workload, names, marked, has_keys=has_keys)
         return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
 
     def _explain_stale_claim(self) -> str:
@@ -159,7 +166,13 @@ class Replication:
 
     def _list_missing_objects(self, wishes: Wishes) -> Iterator[Create]:
         pairing, namespace = self.pairing, self._workload.namespace
-        for kind, name in ((SECRET, pairing.object_name), (BUDGET, pairing.object_name), (PVC, pairing.claims[1])):
+        keys = [(SECRET, pairing.keys_name)] * (pairing.keys_name in self.after.text)
+        for kind, name in (
+            (SECRET, pairing.object_name),
+            *keys,
+            (BUDGET, pairing.object_name),
+            (PVC, pairing.claims[1]),
+        ):
             if (found := self.pair.find(kind, name)) is not None:
                 # A claim from an undone attempt never had data: `unreplicate` marks one that had.
                 if labels_of(found).get(LABEL_MADE_FOR) != pairing.stem and (self._is_new or kind is PVC):
@@ -168,6 +181,8 @@ class Replication:
                     self._require_zone(found, wishes.zone)
             elif kind is PVC:
                 yield Create(kind, self._make_claim(wishes))
+            elif (kind, name) in keys:
+                yield Create(kind, pairing.make_keys(namespace), has_certificate=True)
             else:
                 yield Create(
                     kind, pairing.make_budget(namespace) if kind is BUDGET else pairing.make_secret("", namespace)
@@ -203,6 +218,7 @@ class Replication:
         """Refuse what would fail, whoever carries out the steps."""
         if self.is_written:
             self._require_same_failover()
+        if self.is_written and not self.is_moving_over:
             return
         if self.is_return:
             self._check_return()
@@ -310,6 +326,8 @@ class Replication:
 
     def list_phases(self) -> list[Phase]:
         """A failure or Ctrl-C before the primary serves restores the single database. Later, the leader goes on."""
+        if self.is_moving_over:
+            return list_move_phases(self.pair, self._objects, self.before, self.after)
         handover, workload, pairing = self._handover, self._workload, self.pairing
         undo = None if self._has_begun else self._undo
         write = WriteFile(self._without.text, self.after.text, f"replicate {workload} -n {workload.namespace}")

@@ -15,6 +15,7 @@ from functools import partial
 from hamgr.kube.claim_marks import is_guard_refusal
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.objects import PVC, SECRET, Kind, Obj, name_of, namespace_of, uid_of
+from hamgr.resources.adoption.certificate import make_certificate
 from hamgr.resources.adoption.handover import Handover, require_none_missing
 from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.workload import Patch
@@ -33,10 +34,11 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Create:
-    """A Secret gets a random `password` when it is created, so that none is printed."""
+    """A Secret gets a random `password`, and with has_certificate a `tls.pem`, only when it is created."""
 
     kind: Kind
     obj: Obj
+    has_certificate: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,8 +147,9 @@ def _run_step(step: Step, handover: Handover, leader: Leader | None) -> None:
 
 
 def _create(step: Create, handover: Handover, **params: str) -> None:
-    password = {"stringData": {"password": secrets.token_hex(PASSWORD_BYTES)}} if step.kind is SECRET else {}
-    handover.kube.post(step.kind.collection(namespace_of(step.obj)), step.obj | password, timeout_s=None, **params)
+    certificate = {"tls.pem": make_certificate()} if step.has_certificate else {}
+    data = {"stringData": {"password": secrets.token_hex(PASSWORD_BYTES), **certificate}} if step.kind is SECRET else {}
+    handover.kube.post(step.kind.collection(namespace_of(step.obj)), step.obj | data, timeout_s=None, **params)
 
 
 def _try_patch(patch: Patch, handover: Handover) -> str:

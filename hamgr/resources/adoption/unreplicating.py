@@ -21,6 +21,7 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.resources.adoption.adopting import Adoption
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.own_account import remove_account
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PROTECTED
 from hamgr.resources.adoption.recovering import recover_disk
@@ -210,6 +211,7 @@ class Unreplication:
             return is_gated or self.other in claims_of(revision["spec"]["template"])
 
         server = self.pairing.server
+        yield from remove_account(self._single, self.pairing)
         yield delete_revisions(self._handover, self._revisions, is_harmful)
         if self._record is not None:
             yield Do("", partial(self._leader.forget_set, server), (f"hamgr forget-set {server}",))

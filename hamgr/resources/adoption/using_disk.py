@@ -45,6 +45,7 @@ from hamgr.resources.adoption.disk_loss import Reports, advise_other_claim, choo
 from hamgr.resources.adoption.disk_pod import INSPECT, DiskReport, is_disk_pod, make_disk_pod, run_disk_pod
 from hamgr.resources.adoption.freeing import DiskFreeing
 from hamgr.resources.adoption.handover import Handover
+from hamgr.resources.adoption.own_account import remove_account
 from hamgr.resources.adoption.pairing import PROTECTED, Pairing, make_single_patch
 from hamgr.resources.adoption.recovering import is_mariadb, is_serving, recover_disk, stop_failed_server
 from hamgr.resources.adoption.shared_steps import delete_revisions, give_back, restore_services
@@ -276,6 +277,7 @@ class DiskUse:
         yield delete_revisions(single, single.list_revisions(), is_harmful)
         yield from (Change(each, is_cleanup=True) for each in single.make_cleanup_patches())
         if self.pairing is not None:
+            yield from remove_account(single, self.pairing)
             yield from self._delete_made(self.pairing)
             yield Change(self.pairing.record_on(workload, present=False))
 

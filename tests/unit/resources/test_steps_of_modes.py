@@ -4,9 +4,11 @@ from copy import deepcopy
 from itertools import count
 
 import pytest
+import yaml
 from fixtures.mode_world import EMPTY, NAMESPACE, Killed, World
 
 from hamgr.api.status import Finding
+from hamgr.clusterfile.edit import set_value
 from hamgr.kube.claim_marks import clear_marks, mark_member, read_marks
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import DEPLOYMENT, PV, PVC, SECRET, SERVICE, STATEFUL_SET
@@ -85,6 +87,21 @@ def test_replicate_refuses_a_start_hook_before_it_changes_anything_and_names_the
     before = world.read_state()
     assert "container server has a postStart hook" in str(world.run("replicate").exception)
     assert world.read_state() == before
+
+
+def test_an_earlier_pair_gets_hamgrs_own_account_only_when_asked():
+    world = make_world("replicate")
+    new = world.read_state()
+    for name in ("account_secret", "copy_tls_secret"):
+        world.revisions.append(set_value(world.revisions[-1], "db-db", ("params", name), ""))
+    world.delete(SECRET.path("db-pair-keys", NAMESPACE))
+    old = world.read_state()
+    world.order("replicate")
+    assert world.read_state() == old != new
+    assert "2 of the instances to restart" in str(world.run("replicate", "--own-account").exception)
+    assert world.read_state()[0] == new[0]
+    assert yaml.safe_load(world.revisions[-1]) == yaml.safe_load(new[1])
+    assert world.read(SECRET, "db-pair-keys")["stringData"].keys() == {"password", "tls.pem"}
 
 
 @pytest.mark.parametrize(("past", "verb"), [("", "adopt"), ("", "replicate"), ("adopt", "replicate")])

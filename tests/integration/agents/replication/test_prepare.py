@@ -73,10 +73,11 @@ def donor(
     tls: str = "",
     account: tuple[str, str] = ("root", "secret"),
     host: str = "127.0.0.1",
+    variables: dict[str, str] | None = None,
 ) -> Iterator[str]:
     """The sidecar of an instance; its address."""
     port, passwords = free_port(), database.home / "passwords"
-    passwords.mkdir()
+    passwords.mkdir(exist_ok=True)
     (passwords / "replica").write_text(key)
     (passwords / "admin").write_text(account[1])
     process = subprocess.Popen(
@@ -91,6 +92,7 @@ def donor(
             "HAMGR_HOST": host,
             "HAMGR_PORT": str(database.port),
             "HAMGR_USER": account[0],
+            **(variables or {}),
         },
         stderr=(database.home / "donor.log").open("wb"),
     )

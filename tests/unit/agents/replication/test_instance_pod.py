@@ -2,14 +2,27 @@
 
 from __future__ import annotations
 
+import re
 from copy import deepcopy
 from dataclasses import replace
 from typing import Any
 
 import pytest
 from hamgr_agents.pod_template import ANNOTATION_DONORS, ANNOTATION_TEMPLATE, TemplateError, render
-from hamgr_agents.replication.instance_pod import PREPARE, Account, Instance, Server, data_claim, with_instance
+from hamgr_agents.replication.instance_pod import (
+    PREPARE,
+    Account,
+    Instance,
+    Server,
+    certificates_of,
+    data_claim,
+    find_account_secret,
+    find_copy_certificate,
+    with_instance,
+)
 from hamgr_agents.template_history import REFUSED, has_run_image
+
+from hamgr.resources.executor.sets import OWN_ACCOUNT
 
 SERVER = Server(Account("root", "db", "root-password"), Account("hamgr_replica", "db", "replica-password"))
 TEMPLATE: dict[str, Any] = {
@@ -70,6 +83,18 @@ def test_passwords_are_named_and_never_written_down() -> None:
     assert made["metadata"]["annotations"][ANNOTATION_DONORS] == "10.0.0.1:4444 10.0.0.2:4444"
     assert ANNOTATION_DONORS in str(environment(made["spec"]["initContainers"][0])["HAMGR_DONORS"])
     assert len(TEMPLATE["spec"]["containers"]) == 1  # the template itself stays as it was
+
+
+def test_the_own_account_and_the_certificate_of_copies_are_only_named_and_the_server_keeps_its_tls() -> None:
+    server = replace(SERVER, admin=Account(OWN_ACCOUNT, "keys", "password"), copy_tls="keys")
+    made, plain = with_instance(TEMPLATE, Instance(1), server), with_instance(TEMPLATE, Instance(1), SERVER)
+    assert (find_account_secret(made), find_copy_certificate(made), certificates_of(made)) == ("keys", "keys", "")
+    assert (find_account_secret(plain), find_copy_certificate(plain)) == ("", "")
+    assert made["spec"]["containers"][0]["args"] == plain["spec"]["containers"][0]["args"]
+    for script in (made["spec"]["initContainers"][0], made["spec"]["containers"][1]):
+        mounted = {each["mountPath"] for each in script["volumeMounts"]}
+        assert {environment(script)[name] for name in ("HAMGR_PASSWORDS", "HAMGR_TLS")} <= mounted
+    assert not re.search("[0-9A-F]{40}", str(made))
 
 
 def test_a_parked_pod_is_not_outdated_because_others_have_new_addresses() -> None:
