@@ -316,6 +316,7 @@ def writing(login: Login, admit: Admit, wait_s: float = 10.0) -> Iterator[Sessio
         admit(f"SQL to {login.host}", login.bound_s)
         with Session(login, admit) as session:
             end_others(session)
+            session.rows("/*!50605 SET SESSION TRANSACTION READ WRITE */")  # a replica's default is READ ONLY
             yield session
 
 

@@ -3,6 +3,7 @@
 import re
 import signal
 
+import pymysql
 import pytest
 from fixtures.back_end import IS_REAL
 from fixtures.mariadb_cluster import running, shell
@@ -157,7 +158,7 @@ def test_an_earlier_pair_moves_to_hamgrs_own_account_and_then_needs_no_root(tmp_
     with running(ZonedCluster(tmp_path / "sandbox", "aab", verb="")) as stage, stage.writing(2) as await_rows:
         stage.query("INSTALL SONAME 'simple_password_check'")
         stage.convert("replicate")
-        stage.order("set", "mariadb-db", "account_secret=", "copy_tls_secret=", "--yes")
+        stage.order("set", "mariadb-db", "param.account_secret=", "param.copy_tls_secret=", "--yes")
         stage.wait(lambda: "pair-keys" not in str([pod["spec"] for pod in stage.pods()]), PATIENCE_S, "old pods")
         stage.await_pair()
         shell(stage, "kubectl delete secret mariadb-pair-keys")
@@ -165,6 +166,8 @@ def test_an_earlier_pair_moves_to_hamgrs_own_account_and_then_needs_no_root(tmp_
 
         stage.convert("replicate", "--own-account")
         stage.await_pair()
+        with pytest.raises(pymysql.MySQLError, match="READ ONLY transaction"):
+            stage.ask("CREATE DATABASE stray", master=False)
         stage.query("REVOKE SUPER, PROCESS, RELOAD, REPLICATION SLAVE ADMIN, REPLICATION MASTER ADMIN ON *.* FROM root")
         stage.switch_over()
         await_rows()

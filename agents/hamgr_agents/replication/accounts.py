@@ -35,7 +35,7 @@ REPAIR_OWN_ACCOUNT = (
     + _make_grant("ALL", f"REQUIRE NONE WITH GRANT OPTION {_NO_LIMITS} MAX_STATEMENT_TIME 0").replace(" NOT ATOMIC", "")
     + ";"
 )
-"""For account.sh, which puts it into a block and sets @hash."""
+"""For keeper.sh, which puts it into a block and sets @hash."""
 IS_OWN_ACCOUNT_STORED = (
     f"EXISTS (SELECT 1 FROM mysql.global_priv WHERE user = '{OWN_ACCOUNT}' AND host = '%' "
     "AND JSON_VALUE(priv, '$.authentication_string') = BINARY @hash AND JSON_VALUE(priv, '$.password_lifetime') = 0 "

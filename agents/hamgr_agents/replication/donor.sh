@@ -4,7 +4,7 @@
 # HAMGR_USER, `admin`: they change with their Secrets), HAMGR_LISTEN (port), HAMGR_HOST, HAMGR_PORT and HAMGR_USER (how the
 # server is asked), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
 # HAMGR_GUARD: the text of commit_guard.sh, which runs until the server has ended; empty: no guard.
-# HAMGR_ACCOUNT: the text of account.sh; empty: hamgr has no account of its own.
+# HAMGR_KEEPER: the text of keeper.sh.
 set -u
 child=
 guard=
@@ -97,7 +97,7 @@ if [ -n "${HAMGR_GUARD:-}" ]; then
     sh -c "$HAMGR_GUARD" hamgr-guard &
     guard=$!
 fi
-[ -z "${HAMGR_ACCOUNT:-}" ] || sh -c "$HAMGR_ACCOUNT" hamgr-account keep &
+[ -z "${HAMGR_KEEPER:-}" ] || sh -c "$HAMGR_KEEPER" hamgr-keeper keep &
 case $HAMGR_HOST in *:*) family=-6 ;; *) family=-4 ;; esac # by itself socat listens for IPv4 alone
 to="TCP-LISTEN:$HAMGR_LISTEN,reuseaddr,fork,max-children=2"
 if [ -n "${HAMGR_TLS:-}" ]; then # more at a time: -T does not count while somebody is still to begin with TLS

@@ -25,6 +25,7 @@ from hamgr_agents.replication.server_command import explain_dropped_arguments, l
 from hamgr_agents.replication.settings import INIT_FILE, at_start, choose_threads, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
 from hamgr_agents.replication.versions import RANGES, SUPPORTED
+from hamgr_agents.replication.write_block import FOLLOW_READ_ONLY, make_cleanup
 from hamgr_agents.template_history import PREPARE
 
 DONOR = "hamgr-donor"
@@ -33,7 +34,7 @@ REPLACED = "HAMGR_REPLACED"
 SEEDED = "HAMGR_SEED"
 EXPORT = "HAMGR_EXPORT"
 _GUARD = "HAMGR_GUARD"
-_ACCOUNT = "HAMGR_ACCOUNT"
+_ACCOUNT = "HAMGR_REPAIR"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
 EMPTY = 69
@@ -168,10 +169,11 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     _mount_passwords(spec, donor, server)
     add_stop_hook(main, donor, _script("pre_stop.sh"))
     donor["env"].append({"name": _GUARD, "value": _script("commit_guard.sh")})
-    if server.admin.user == OWN_ACCOUNT:
-        own = [{"name": name, "value": value} for name, value in make_account_variables().items()]
-        donor["env"] += [*own, {"name": "HAMGR_INIT_FILE", "value": INIT_FILE}]
-        prepare["env"] += [*own, {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS}]
+    has_account = server.admin.user == OWN_ACCOUNT
+    keeper = [{"name": name, "value": value} for name, value in make_keeper_variables(has_account=has_account).items()]
+    donor["env"] += [*keeper, {"name": "HAMGR_INIT_FILE", "value": INIT_FILE}]
+    if has_account:
+        prepare["env"] += [*keeper, {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS}]
         prepare["volumeMounts"] = list(donor["volumeMounts"])
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
@@ -214,13 +216,10 @@ def _find_secret(pod: Mapping[str, Any], name: str) -> str:
     return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == name), "")
 
 
-def make_account_variables() -> dict[str, str]:
-    """Return the variables with which a pod's scripts keep hamgr's own account."""
-    return {
-        _ACCOUNT: _script("account.sh"),
-        "HAMGR_REPAIR": REPAIR_OWN_ACCOUNT,
-        "HAMGR_IS_STORED": IS_OWN_ACCOUNT_STORED,
-    }
+def make_keeper_variables(*, has_account: bool) -> dict[str, str]:
+    """Return keeper.sh and its statements. has_account: whether it also keeps hamgr's own account."""
+    account = {_ACCOUNT: REPAIR_OWN_ACCOUNT, "HAMGR_IS_STORED": IS_OWN_ACCOUNT_STORED} if has_account else {}
+    return {"HAMGR_KEEPER": _script("keeper.sh"), "HAMGR_BLOCK": f"{make_cleanup()} {FOLLOW_READ_ONLY}", **account}
 
 
 def find_account_secret(pod: Mapping[str, Any]) -> str:

@@ -6,7 +6,7 @@
 # HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
 # HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
 # server's init file, and its text), HAMGR_EXPORT (the text of export.sh), HAMGR_VERSIONS and HAMGR_SUPPORTED
-# (the releases that a set supports, as ranges and as a sentence), HAMGR_ACCOUNT (the text of account.sh, if any).
+# (the releases that a set supports, as ranges and as a sentence), HAMGR_KEEPER (the text of keeper.sh, if it is needed).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
@@ -349,7 +349,7 @@ configured_init_file() { # the one in my.cnf, which hamgr's argument overrides. 
 [ -z "${HAMGR_VERSIONS:-}" ] || refuse_unsupported_server
 mkdir -p "$data"
 at_start=$HAMGR_AT_START
-[ -z "${HAMGR_ACCOUNT:-}" ] || at_start=$(printf '%s\n' "$at_start" && sh -c "$HAMGR_ACCOUNT" hamgr-account print)
+[ -z "${HAMGR_KEEPER:-}" ] || at_start=$(printf '%s\n' "$at_start" && sh -c "$HAMGR_KEEPER" hamgr-keeper print)
 noted "$HAMGR_INIT_FILE" "$at_start" || note "$HAMGR_INIT_FILE" "$at_start"
 noted hamgr-export.sh "${HAMGR_EXPORT:-}" || note hamgr-export.sh "${HAMGR_EXPORT:-}" || : # the disk may be full
 ignored=$(configured_init_file "$@")

@@ -18,7 +18,7 @@ from hamgr_agents.audit import why_binlog_is_incomplete, why_log_index_is_unsafe
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
 from hamgr_agents.replication.versions import is_read_only, why_unsupported
 from hamgr_agents.replication.view import (
-    GUARD_SESSION,
+    CLIENTS,
     HEARTBEAT_S,
     RESCUE_RETRY_S,
     Replication,
@@ -26,6 +26,7 @@ from hamgr_agents.replication.view import (
     replica_hosts,
     replication,
 )
+from hamgr_agents.replication.write_block import FOLLOW_READ_ONLY, START_APPLIER
 from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, UNACKNOWLEDGED, Session, is_silence, unlogged
 
 _NO_SUCH_THREAD = 1094
@@ -39,12 +40,6 @@ _PARTING_S = 0.05
 _SLOW = "it needs more time"
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
-_CLIENTS = (
-    f"id <> CONNECTION_ID() AND NOT id <=> {GUARD_SESSION} "
-    "AND NOT id <=> IS_USED_LOCK('hamgr-account') AND command NOT IN "
-    "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
-    "AND user NOT IN ('system user', 'event_scheduler')"
-)
 _AT_BACKUP_LOCK = "state <=> 'Waiting for backup lock'"
 
 
@@ -131,7 +126,13 @@ def follow(session: Session, source: Source) -> None:
     # The period last: each CHANGE MASTER that does not name it sets it back.
     _run_synced(session, f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
     session.run("SET GLOBAL gtid_slave_pos = @@gtid_slave_pos")  # rewrites the table, which a dump may have replaced
-    session.run("START SLAVE")
+    start_applier(session, "START SLAVE")
+
+
+def start_applier(session: Session, statement: str) -> None:
+    """Run a START SLAVE that starts the SQL thread, which must not inherit the block on root's writes."""
+    with session.patience(2.0):  # for its two locks
+        _run_as_one(session, f"SET @start = '{statement}'; {START_APPLIER}")
 
 
 def repair_position(session: Session) -> None:
@@ -248,6 +249,7 @@ def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Co
     # In this order, and as the last statement: the next leader does not finish the promotion of one that takes writes.
     scheduler = ", GLOBAL event_scheduler = ON" if events else ""
     session.run(f"SET GLOBAL rpl_semi_sync_master_enabled = {int(waits)}, GLOBAL read_only = 0{scheduler}")
+    _run_as_one(session, FOLLOW_READ_ONLY)  # keeper.sh would do it too, but later
 
 
 def set_events(session: Session, *, events: bool, disabled: Collection[str]) -> None:
@@ -317,6 +319,7 @@ def close_for_writes(session: Session, until: float, ended: dict[int, str] | Non
         session.run("SET GLOBAL event_scheduler = OFF")
     try:
         _become_read_only(session, until, ended)
+        _run_as_one(session, FOLLOW_READ_ONLY)
         # Who comes now finds it read-only and is not waited for: probes that are ended come again at once.
         before = end_clients(session, ended)
         while before & end_clients(session, ended):
@@ -325,6 +328,7 @@ def close_for_writes(session: Session, until: float, ended: dict[int, str] | Non
             time.sleep(_PAUSE_S)
     except NotYet:
         session.run("SET GLOBAL read_only = 0")
+        _run_as_one(session, FOLLOW_READ_ONLY)
         if events == "ON":
             session.run("SET GLOBAL event_scheduler = ON")
         raise
@@ -366,7 +370,7 @@ def end_clients(session: Session, ended: dict[int, str] | None = None) -> set[in
     """
     columns = "id, CONCAT(user, '@', host, IF(command = 'Sleep', '', CONCAT(', busy for ', time, ' s')))"
     order = "command = 'Sleep', time DESC"
-    found = session.rows(f"SELECT {columns} FROM information_schema.processlist WHERE {_CLIENTS} ORDER BY {order}")
+    found = session.rows(f"SELECT {columns} FROM information_schema.processlist WHERE {CLIENTS} ORDER BY {order}")
     numbers = {int(number) for number, _ in found}
     if ended is not None:
         ended.update({int(number): str(who) for number, who in found if number not in ended})
@@ -387,7 +391,7 @@ def list_clients(session: Session) -> list[Client]:
     """Return the sessions of clients that have logged in, except this one."""
     found = session.rows(
         "SELECT id, user, host, info LIKE 'SELECT MASTER_GTID_WAIT(%' "
-        f"FROM information_schema.processlist WHERE {_CLIENTS} AND user <> 'unauthenticated user'"
+        f"FROM information_schema.processlist WHERE {CLIENTS} AND user <> 'unauthenticated user'"
     )
     return [Client(int(n), str(user), str(host).rsplit(":", 1)[0], bool(waits)) for n, user, host, waits in found]
 
@@ -434,7 +438,7 @@ def end_commits(session: Session) -> None:
     Who waits comes last, since all behind it go on then.
     """
     waiting = {int(number) for (number,) in session.rows(f"SELECT id FROM {UNACKNOWLEDGED}")}
-    busy = _threads(session, f"{_CLIENTS} AND command <> 'Sleep' AND NOT {_AT_BACKUP_LOCK}")
+    busy = _threads(session, f"{CLIENTS} AND command <> 'Sleep' AND NOT {_AT_BACKUP_LOCK}")
     was_pinned = has_pinned_wait(session)
     end_sessions(session, sorted(busy, key=waiting.__contains__), "HARD")
     if was_pinned:
@@ -546,7 +550,7 @@ def _apply(session: Session, file: str, start: int, end: Position, wait_s: float
         ours = f"MASTER_CONNECT_RETRY = {RESCUE_RETRY_S}, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}"
         place = "RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s"
         session.run(f"CHANGE MASTER TO MASTER_USE_GTID = no, {place}, {ours}", file, start)
-        session.run("START SLAVE SQL_THREAD")
+        start_applier(session, "START SLAVE SQL_THREAD")
         why = _why_unapplied(session, end, time.monotonic() + wait_s)
         session.run("STOP SLAVE")
     finally:

@@ -36,6 +36,7 @@ from hamgr_agents.replication.steps import (
     has_pinned_wait,
     release_waits,
     set_history,
+    start_applier,
     stop_receiving,
     unacknowledged,
     write_mark,
@@ -50,6 +51,7 @@ from hamgr_agents.replication.view import (
     replica_hosts,
     replication,
 )
+from hamgr_agents.replication.write_block import BLOCKED_APPLIER
 from hamgr_agents.sql import Admit, Login, Session, is_silence, said, writing
 from hamgr_agents.timers import Since
 
@@ -422,6 +424,8 @@ def tend_replica(group: Group, since: Since) -> State:
     if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
+    if seen.replication is not None and seen.replication.broken and seen.replication.code == BLOCKED_APPLIER:
+        seen = _restart_applier(group)
     if record.master in group.lost:
         if seen.replication is not None and seen.replication.io != "No":
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
@@ -506,6 +510,14 @@ def tend_replica(group: Group, since: Since) -> State:
     return replace(state, told=str(damage), fit=False) if damage and state.fit else state
 
 
+def _restart_applier(group: Group) -> Seen:
+    """While it receives, that keeps its relay log. Otherwise it follows anew, or a promotion applies that log."""
+    with writing(group.locate(group.me), group.admit, TURN_S) as session:
+        if (now := replication(session)) is not None and now.io != "No":
+            start_applier(session, "START SLAVE SQL_THREAD")
+        return look(session)
+
+
 def find_disqualifying_damage(group: Group, number: int, rival: int) -> Damage:
     """Return an instance's damage, unless its rival is damaged too. It is certain if both are known."""
     damage = group.damage(number)
@@ -527,7 +539,7 @@ def _needs_position_repair(group: Group, seen: Seen, since: Since) -> bool:
     if now is None or not seen.is_member:
         return False
     if not now.sql:
-        return bool(seen.jumped) or now.refused or "gtid_slave_pos" in now.trouble
+        return bool(seen.jumped) or now.refused or now.code == BLOCKED_APPLIER or "gtid_slave_pos" in now.trouble
     with group.session(group.me) as session:
         is_wrong = is_stored_position_wrong(session, seen)
     return since(f"{group.names[group.me]} has a wrong stored position", is_wrong) > _DUMP_S

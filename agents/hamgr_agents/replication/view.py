@@ -20,6 +20,15 @@ RESCUE_RETRY_S = 86399
 _REFUSED = "it would skip or repeat transactions, because gtid_slave_pos or sql_slave_skip_counter was changed"
 GUARD_SESSION = "IS_USED_LOCK('hamgr-guard')"
 """The session id of commit_guard.sh, or NULL."""
+KEEPER_SESSION = "IS_USED_LOCK('hamgr-keeper')"
+"""The session id of keeper.sh, or NULL."""
+CLIENTS = (
+    f"id <> CONNECTION_ID() AND NOT id <=> {GUARD_SESSION} "
+    f"AND NOT id <=> {KEEPER_SESSION} AND command NOT IN "
+    "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
+    "AND user NOT IN ('system user', 'event_scheduler')"
+)
+"""Selects the sessions of other clients in the process list."""
 _GLANCE_S = 0.1
 _READERS = "SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Binlog Dump'"
 _FILTER = re.compile(r"Replicate_.*_(DB|Table|Ids)")

@@ -9,7 +9,7 @@ from fixtures.databases import dump, load
 from fixtures.replicated_set import ReplicatedSet
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.accounts import explain_lockout, keep_replica_account
-from hamgr_agents.replication.instance_pod import make_account_variables
+from hamgr_agents.replication.instance_pod import make_keeper_variables
 from hamgr_agents.replication.settings import INIT_FILE
 from hamgr_agents.sql import Session
 from integration.agents.replication import test_prepare
@@ -31,7 +31,7 @@ def restart_pod(server, *options):
     server.kill()
     (passwords := server.home / "passwords").mkdir(exist_ok=True)
     (passwords / "admin").write_text(ACCOUNT[1])
-    variables = {name.removeprefix("HAMGR_"): value for name, value in make_account_variables().items()}
+    variables = {name.removeprefix("HAMGR_"): value for name, value in make_keeper_variables(has_account=True).items()}
     prepare(server, passwords=str(passwords), **variables)
     server.launch(*options)
     wait_until(lambda: can_work(server), seen=lambda: server.log[-2000:])
@@ -49,9 +49,9 @@ def can_work(server, account=ACCOUNT):
 def sidecars(*servers):
     with ExitStack() as stack:
         for server in servers:
-            variables = make_account_variables() | {"HAMGR_INIT_FILE": INIT_FILE}
+            variables = make_keeper_variables(has_account=True) | {"HAMGR_INIT_FILE": INIT_FILE}
             stack.enter_context(donor(server, account=ACCOUNT, variables=variables))
-            wait_until(lambda: server.sql("SELECT IS_USED_LOCK('hamgr-account')")[0][0])  # noqa: B023
+            wait_until(lambda: server.sql("SELECT IS_USED_LOCK('hamgr-keeper')")[0][0])  # noqa: B023
         yield
 
 
@@ -113,7 +113,7 @@ def test_a_new_pod_ends_a_lockout_as_the_status_says_and_otherwise_writes_nothin
     marked = (
         f"UPDATE mysql.global_priv SET priv = JSON_SET(priv, '$.password_last_changed', 7) WHERE user = '{OWN_ACCOUNT}'"
     )
-    server.sql("SET sql_log_bin = 0", "SET SESSION TRANSACTION READ WRITE", marked)
+    server.sql("SET sql_log_bin = 0", marked)
     restart_pod(server)
     assert '"password_last_changed":7' in str(server.sql("SELECT priv FROM mysql.global_priv")).replace(" ", "")
 

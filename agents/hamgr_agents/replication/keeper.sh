@@ -1,7 +1,9 @@
-# Keeps hamgr's own account, outside the binary log. Usage: account.sh print|keep.
-# print: the lines of the server's init file that create it. keep: repair it while the server runs, as after the restore
-# of a dump. A session keeps its privileges when its account is gone, so one stays open.
-# Variables: those of donor.sh, HAMGR_INIT_FILE, and the SQL of accounts.py in HAMGR_REPAIR and HAMGR_IS_STORED.
+# Looks after the server from its own pod. Usage: keeper.sh print|keep.
+# print: the line of the server's init file that creates hamgr's own account, outside the binary log.
+# keep: repair that account, as after the restore of a dump, and keep the block on root's writes (write_block.py). A
+# session keeps its privileges when its account is gone, so one stays open.
+# Variables: those of donor.sh, HAMGR_INIT_FILE, and SQL in HAMGR_BLOCK, HAMGR_REPAIR and HAMGR_IS_STORED. The last two
+# are empty if hamgr has no account of its own.
 set -u
 file=$HAMGR_PASSWORDS/admin
 
@@ -18,6 +20,7 @@ print_repair() { # print_repair CONDITION. No error may end the session, or the 
 }
 
 follow_secret() {
+    [ -n "${HAMGR_REPAIR:-}" ] || return 0
     now=
     IFS= read -r now <"$file"
     [ -z "$now" ] || [ "$now" = "$known" ] || {
@@ -27,39 +30,48 @@ follow_secret() {
     }
 }
 
+keep_account() { # part of `watch`
+    follow_secret
+    # These read the server's memory. A row that is added to the table while a dump loads would abort that load.
+    echo "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END;
+        SHOW CREATE USER $HAMGR_USER; SHOW GRANTS FOR $HAMGR_USER; SELECT 'end'; END//"
+    found=
+    while read -r line || exit; [ "$line" != end ]; do found="$found$line|"; done
+    case $found in
+    *"'*$hash' PASSWORD EXPIRE NEVER|GRANT ALL PRIVILEGES ON *.* "*" WITH GRANT OPTION|"*) ;;
+    *) echo "$(print_repair TRUE)//" ;;
+    esac
+}
+
 watch() { # writes statements to the client, and reads its answers
     # The connection beyond max_connections must stay free for hamgr and the DBA.
     echo "SET sql_mode = '', sql_log_bin = 0, max_statement_time = 0, long_query_time = 3600, lock_wait_timeout = 1//
         SET SESSION TRANSACTION READ WRITE//
-        SELECT COUNT(*) <= @@max_connections AND GET_LOCK('hamgr-account', 1) FROM information_schema.processlist
+        SELECT COUNT(*) <= @@max_connections AND GET_LOCK('hamgr-keeper', 1) FROM information_schema.processlist
         WHERE user NOT IN ('system user', 'event_scheduler')//"
     read -r admitted && [ "$admitted" = 1 ] || exit
     until [ -e "$HAMGR_RUN/ending" ]; do
-        follow_secret
-        # These read the server's memory. A row that is added to the table while a dump loads would abort that load.
-        echo "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END;
-            DO SLEEP(0.5); SHOW CREATE USER $HAMGR_USER; SHOW GRANTS FOR $HAMGR_USER; SELECT 'end'; END//"
-        found=
-        while read -r line || exit; [ "$line" != end ]; do found="$found$line|"; done
-        case $found in
-        *"'*$hash' PASSWORD EXPIRE NEVER|GRANT ALL PRIVILEGES ON *.* "*" WITH GRANT OPTION|"*) ;;
-        *) echo "$(print_repair TRUE)//" ;;
-        esac
+        echo "BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR SQLEXCEPTION DO RELEASE_LOCK('hamgr-block'); $HAMGR_BLOCK END//
+            SELECT SLEEP(0.5)//"
+        read -r _ || exit
+        [ -z "${HAMGR_REPAIR:-}" ] || keep_account
     done
 }
 
-hash=$(read_hash) || exit
+[ -z "${HAMGR_REPAIR:-}" ] || hash=$(read_hash) || exit
 if [ "$1" = print ]; then # not while an image fills a new data directory
     echo "$(print_repair "NOT @@skip_networking AND NOT $HAMGR_IS_STORED");"
     exit
 fi
-answers=$HAMGR_RUN/account-answers known=
+answers=$HAMGR_RUN/keeper-answers known=
 mkfifo "$answers"
 until [ -e "$HAMGR_RUN/ending" ] || [ ! -p "$answers" ]; do
     follow_secret
-    MYSQL_PWD=$(cat "$file"; printf .)
+    MYSQL_PWD=$(cat "$file" 2>/dev/null; printf .)
+    export MYSQL_PWD="${HAMGR_ADMIN_PASSWORD:-${MYSQL_PWD%.}}"
+    [ -z "${HAMGR_TRIM:-}" ] || MYSQL_PWD=$(printf %s "$MYSQL_PWD")
     # shellcheck disable=SC2094
-    watch <"$answers" | MYSQL_PWD=${MYSQL_PWD%.} mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" \
+    watch <"$answers" | mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" \
         --user="$HAMGR_USER" --skip-ssl-verify-server-cert --connect-timeout=2 --skip-reconnect --batch \
         --skip-column-names --unbuffered --delimiter=// >"$answers" 2>/dev/null
     sleep 0.5
