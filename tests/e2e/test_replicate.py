@@ -166,8 +166,9 @@ def test_an_earlier_pair_moves_to_hamgrs_own_account_and_then_needs_no_root(tmp_
 
         stage.convert("replicate", "--own-account")
         stage.await_pair()
-        with pytest.raises(pymysql.MySQLError, match="READ ONLY transaction"):
-            stage.ask("CREATE DATABASE stray", master=False)
+        replica = stage.instance(master=False)["status"]["podIP"]
+        with stage.connect_to(replica, 3306) as root, pytest.raises(pymysql.MySQLError, match="READ ONLY transaction"):
+            root.query("CREATE DATABASE stray")
         stage.query("REVOKE SUPER, PROCESS, RELOAD, REPLICATION SLAVE ADMIN, REPLICATION MASTER ADMIN ON *.* FROM root")
         stage.switch_over()
         await_rows()
