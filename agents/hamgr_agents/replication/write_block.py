@@ -21,6 +21,7 @@ CLEANUP_EVERY = 50_000
 
 _NO_CLEANUP = 2**31 - 1  # as gtid_cleanup_batch_size it also marks the block: it is set first, and taken back last
 _IS_BLOCKED = f"@@gtid_cleanup_batch_size = {_NO_CLEANUP}"
+_LEADER = "IS_USED_LOCK('hamgr')"  # its writing session, which is not read-only
 _EXEMPTION = "'SET SESSION TRANSACTION READ WRITE;'"
 _BLOCK = f"SET GLOBAL gtid_cleanup_batch_size = {_NO_CLEANUP}; SET GLOBAL TRANSACTION READ ONLY;"
 _LIFT = "SET GLOBAL TRANSACTION READ WRITE;"
@@ -42,7 +43,7 @@ def _end_clients(condition: str) -> str:
 
 _END_NEW_CLIENTS = _end_clients("NOT FIND_IN_SET(id, @earlier)")
 # A session that waits for a replica is not read-only, and KILL SOFT would pin its wait.
-_END_BLOCKED_CLIENTS = _end_clients("IFNULL(state, '') NOT LIKE 'Waiting for semi-sync%'")
+_END_BLOCKED_CLIENTS = _end_clients(f"IFNULL(state, '') NOT LIKE 'Waiting for semi-sync%' AND NOT id <=> {_LEADER}")
 
 
 def _exclusively(statements: str) -> str:
@@ -80,7 +81,7 @@ def make_cleanup(every: int = CLEANUP_EVERY) -> str:
     No lock can hold clients back meanwhile, because the applier must commit. Those that connect are ended at once.
     """
     window = (
-        f"IF {_IS_BLOCKED} THEN {_LIST_SESSIONS} {_LIFT} SET GLOBAL gtid_cleanup_batch_size = 0; "
+        f"IF {_IS_BLOCKED} AND {_LEADER} IS NULL THEN {_LIST_SESSIONS} {_LIFT} SET GLOBAL gtid_cleanup_batch_size = 0; "
         "SET @position = @@gtid_slave_pos, @until = UTC_TIMESTAMP(6) + INTERVAL 20000 MICROSECOND; "
         f"WHILE UTC_TIMESTAMP(6) BETWEEN @until - INTERVAL 1 SECOND AND @until DO {_END_NEW_CLIENTS} "
         "IF @position <> @@gtid_slave_pos THEN "

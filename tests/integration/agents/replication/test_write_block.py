@@ -11,7 +11,7 @@ from fixtures.replicated_set import ReplicatedSet
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.instance_pod import make_keeper_variables
 from hamgr_agents.replication.write_block import CLEANUP_EVERY
-from hamgr_agents.sql import Session
+from hamgr_agents.sql import Session, end_others
 from integration.agents.replication import test_prepare
 from integration.agents.replication.test_account import ACCOUNT, as_documented
 from integration.agents.replication.test_prepare import donor, written
@@ -115,15 +115,16 @@ def test_an_applier_that_a_dba_starts_is_repaired_and_a_relay_log_is_still_rescu
 def test_the_sidecar_lets_the_replica_clean_up_its_positions_and_lifts_the_block_without_a_leader(databases):
     with blocked_pair(databases, cleanup_every=200) as made:
         first, second = made.databases
-        numbers = itertools.count(0, 100)
+        numbers, promotion = itertools.count(0, 100), second.session()
 
         def has_cleaned_up():
             write(first, range(start := next(numbers), start + 100))
-            with suppress(pymysql.MySQLError):  # a cleanup ends the sessions that begin during it
-                return start > 2000 and second.sql("SELECT COUNT(*) FROM mysql.gtid_slave_pos")[0][0] < 500
-            return False
+            return start > 2000 and promotion.one("SELECT COUNT(*) FROM mysql.gtid_slave_pos") < 500
 
         wait_until(has_cleaned_up)
         wait_until(lambda: is_blocked(second))
-        second.sql("SET GLOBAL read_only = 0")  # as an earlier release promotes
-        wait_until(lambda: is_blocked(second) is False)
+        with promotion:
+            end_others(promotion)
+            promotion.run("SET GLOBAL read_only = 0")  # all that an earlier release does
+            wait_until(lambda: is_blocked(second) is False)
+            assert promotion.one("SELECT GET_LOCK('hamgr-block', 4)") == 1
