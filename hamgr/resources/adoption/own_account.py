@@ -51,7 +51,7 @@ def list_move_phases(pair: Pair, objects: Sequence[Create], before: ClusterText,
     handover = pair.handover
     origin = f"replicate {handover.workload} -n {handover.workload.namespace} --own-account"
     whole = wait_until(handover, "the replica can take over", pair.find_uncopied)
-    write = [whole, WriteFile(before.text, after.text, origin)] if after.text != before.text else []
+    write: list[Step] = [whole, WriteFile(before.text, after.text, origin)] if after.text != before.text else []
     restarted = wait_until(handover, "both instances have restarted", partial(_find_old_instance, pair))
     return [
         Phase("Step 1 of 2: changing the cluster file", [*objects, *write]),
