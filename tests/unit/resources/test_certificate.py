@@ -1,4 +1,4 @@
-"""The certificate that `hamgr replicate` makes, as another implementation reads it."""
+"""The certificate that `hamgr replicate` makes."""
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
