@@ -1,17 +1,85 @@
 """A pair with `failover: disk`, on real MariaDB."""
 
 import re
+from dataclasses import replace
 
 import pytest
-from fixtures.mariadb_cluster import running
+import yaml
+from fixtures.back_end import IS_REAL
+from fixtures.long import long_but
+from fixtures.mariadb_cluster import SetCluster, quiet_display, running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
+from hamgr_sandbox.demo.faults import REPLICATED_ACTS
+from hamgr_sandbox.demo.scenario import play
+from hamgr_sandbox.examples import REPLICATED, read_example
 
 from hamgr.api.codes import NO, YES
 from hamgr.api.verdict import Verdicts
-from hamgr.kube.objects import uid_of
+from hamgr.kube.objects import LABEL_INSTANCE, labels_of, uid_of
 from hamgr.kube.pods import is_ready
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(400)]
+
+
+@pytest.fixture(scope="module")
+def slow_pair(tmp_path_factory):
+    """A pair whose servers take 25 s to start after a crash."""
+    if IS_REAL:
+        pytest.skip("it names the entry point of the stand-in's image")
+    directory = tmp_path_factory.mktemp("pair")
+    objects = list(yaml.safe_load_all(read_example(REPLICATED.objects)))
+    (workload,) = (each for each in objects if each["kind"] == "StatefulSet")
+    (server,) = workload["spec"]["template"]["spec"]["containers"]
+    wait = "if [ -e /var/lib/mysql/ibtmp1 ]; then sleep 25; fi"
+    server["command"] = ["sh", "-c", f'{wait}; exec /bin/sh /usr/local/bin/mariadb-entrypoint mariadbd "$@"', "--"]
+    workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = 5
+    (directory / "objects.yaml").write_text(yaml.safe_dump_all(objects))
+    with running(
+        SetCluster(directory / "sandbox", replace(REPLICATED, objects=str(directory / "objects.yaml")))
+    ) as made:
+        yield made
+
+
+@pytest.mark.parametrize("name", long_but(["host-partitioned", "host-crashed"], "host-partitioned"))
+def test_the_replica_takes_over_with_every_row_while_the_old_server_recovers(slow_pair, name):
+    number, act = next(each for each in enumerate(REPLICATED_ACTS) if each[1].name == name)
+    slow_pair.wait_until_alike()
+    earlier, before = len(slow_pair.events()), labels_of(slow_pair.active_pod())[LABEL_INSTANCE]
+    result = play(slow_pair, act, 1 + number * 100_000, quiet_display(), PATIENCE_S)
+    events = slow_pair.events()[earlier:]
+    print(*(f"{each.at} {each.text}" for each in events), result, sep="\n")
+    assert result.back
+    assert (result.found, result.duplicates, result.second_writer) == (result.acked, 0, False)
+    assert any("fetched the end of the binary log" in each.text for each in events)
+    slow_pair.wait_until_alike()
+    assert labels_of(slow_pair.active_pod())[LABEL_INSTANCE] != before
+
+
+@pytest.mark.long
+def test_a_restore_without_the_binary_log_is_reported_and_survives_a_crash(slow_pair):
+    stage = slow_pair
+
+    def list_warnings():
+        return [each.text for each in stage.status().findings if "demo.orders" in each.text]
+
+    stage.wait_until_alike()
+    restore = "CREATE TABLE demo.orders (PRIMARY KEY (seq)) SELECT seq FROM demo.seq_1_to_1000"
+    stage.ask(f"SET STATEMENT sql_log_bin = 0 FOR {restore}", master=True)
+    stage.wait(list_warnings, PATIENCE_S, "the warning")
+    command = re.search(r"`hamgr (reseed [^`]*)`", list_warnings()[0])[1]
+    act = next(each for each in REPLICATED_ACTS if each.name == "host-crashed")
+    old = stage.active_pod()
+    node = act.strike(stage)
+
+    def is_replaced():
+        return any(is_ready(pod) and uid_of(pod) != uid_of(old) for pod in stage.pods("hamgr.io/role=active"))
+
+    stage.wait(is_replaced, PATIENCE_S, "the failover")
+    act.mend(stage, node)
+    assert stage.ask("SELECT COUNT(*) FROM demo.orders", master=True) == [(1000,)]
+    stage.order(*command.split(), "--yes")
+    stage.wait_until_alike()
+    assert stage.ask("SELECT COUNT(*) FROM demo.orders", master=False) == [(1000,)]
 
 
 @pytest.mark.long

@@ -5,6 +5,7 @@
 # server is asked), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
 # HAMGR_GUARD: the text of commit_guard.sh, which runs until the server has ended; empty: no guard.
 # HAMGR_KEEPER: the text of keeper.sh.
+# HAMGR_LOG_SERVER: the text of log_server.sh.
 set -u
 child=
 guard=
@@ -51,6 +52,8 @@ if [ "$asked" = damage ]; then # name: how often the server's container has cras
     fi
     printf '%s' "$tables" | awk 'NR <= 10 { names = names " " $0 } END { print NR; print names }'
     exit 0
+elif [ "$asked" = logs ]; then
+    HAMGR_KEY=${key%.} exec sh -c "$HAMGR_LOG_SERVER" hamgr-log-server
 elif [ "$asked" = init-file ]; then # as prepare.sh found it in my.cnf
     cat "$HAMGR_DATA/hamgr-ignored-init-file" 2>/dev/null || :
     exit 0

@@ -6,12 +6,13 @@ import hashlib
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from hamgr.resources.executor.sets import RESTORED
 from hamgr_agents.replication.damage import Damage
+from hamgr_agents.replication.log_server import LogServer
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.recovery import loss_order
 from hamgr_agents.replication.steps import Source
@@ -81,6 +82,7 @@ class Group:
     stray_writes(number): why its disk may differ from the master's, whatever its GTIDs say; empty: it does not.
     find_marked(): the last primary by the marks on the claims; None if they know of no promotion.
     is_marked(number): whether those marks name the claim of that running instance.
+    serve_logs(number, check_rival): as `log_server.serve_logs`, in that instance's pod; raises Away without one.
     """
 
     me: int
@@ -99,6 +101,7 @@ class Group:
     stray_writes: Callable[[int], str] = lambda _number: ""
     find_marked: Callable[[], int | None] = lambda: None
     is_marked: Callable[[int], bool] = lambda _number: False
+    serve_logs: Callable[[int, Callable[[], None]], AbstractContextManager[LogServer]] | None = None
 
     @property
     def loss_order(self) -> str:

@@ -35,6 +35,7 @@ SEEDED = "HAMGR_SEED"
 EXPORT = "HAMGR_EXPORT"
 _GUARD = "HAMGR_GUARD"
 _ACCOUNT = "HAMGR_REPAIR"
+_LOG_SERVER = "HAMGR_LOG_SERVER"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
 EMPTY = 69
@@ -157,6 +158,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             {"name": "HAMGR_PORT", "value": str(server.port)},
             {"name": "HAMGR_USER", "value": server.admin.user},
             {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS},
+            {"name": _LOG_SERVER, "value": _script("log_server.sh")},
         ],
     }
     if server.admin.expanded_from:  # the kubelet composes it, because a part may come from a Secret
@@ -234,7 +236,16 @@ def find_account_secret(pod: Mapping[str, Any]) -> str:
 
 def has_commit_guard(pod: Mapping[str, Any]) -> bool:
     """Return whether the pod's sidecar was told to run the commit guard."""
-    return any(each["name"] == _GUARD for container in pod["spec"]["containers"] for each in container.get("env") or [])
+    return _has_variable(pod, _GUARD)
+
+
+def has_log_server(pod: Mapping[str, Any]) -> bool:
+    """Return whether the pod's sidecar can serve its binary logs. That of an earlier release cannot."""
+    return _has_variable(pod, _LOG_SERVER)
+
+
+def _has_variable(pod: Mapping[str, Any], name: str) -> bool:
+    return any(each["name"] == name for container in pod["spec"]["containers"] for each in container.get("env") or [])
 
 
 def reports_damage(pod: Mapping[str, Any]) -> bool:

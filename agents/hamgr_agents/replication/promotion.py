@@ -17,6 +17,7 @@ from hamgr_agents.replication.continuity import explain, find_break, note_reset,
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.isolation import find_proof, require_unchanged
+from hamgr_agents.replication.log_server import Doubt
 from hamgr_agents.replication.record import LOST, Cause, Handover, Isolation, SetRecord
 from hamgr_agents.replication.recovery import (
     IF_LOST,
@@ -52,6 +53,7 @@ from hamgr_agents.replication.steps import (
     why_unfit,
     write_mark,
 )
+from hamgr_agents.replication.tail import fetch_tail
 from hamgr_agents.replication.tending import fetch_from, find_disqualifying_damage
 from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.replication.view import Seen, look, replication
@@ -509,8 +511,8 @@ def _succeed(
 ) -> Promoted:
     """Of a master that runs nowhere, or is isolated. Raises Refused."""
     is_failover = record.master is not None and not record.is_handed_over
-    if is_failover:
-        record = replace(record, alone=record.alone or record.why_by_disk(disk_only=group.terms.disk_only))
+    by_disk = record.why_by_disk(disk_only=group.terms.disk_only) if is_failover else ""
+    record = replace(record, alone=record.alone or by_disk)
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
@@ -530,6 +532,8 @@ def _succeed(
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
     former = {_FORMER: _former_master(group.record())} if record.master == _FORMER else {}
+    if by_disk and not accepted_by and (done := _succeed_by_tail(group, session, record, heard, missing, until)):
+        return done
     judged = judge(doubted, group.me, heard, missing | former, accepted_by, group.loss_order)
     if not isinstance(judged, Promote):
         raise Refused(judged.reason, judged.better, has_more=judged.has_more)
@@ -539,9 +543,7 @@ def _succeed(
     applies = now is not None and (now.sql or not accepted_by)
     # What it has written itself, it need not wait for.
     while now is not None and applies and not applied(session, now.received, min(left(until), _SLICE_S)):
-        if record.master not in (None, _FORMER) and _is_back(group, record.master):
-            why = f"{group.name(record.master)} came back before {group.names[group.me]} had applied its relay log"
-            raise Refused(why, record.master)
+        _give_way_to_master(group, record)
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
             raise StillApplying(f"{group.names[group.me]} is still applying its relay log")
     own = look(session)
@@ -553,6 +555,40 @@ def _succeed(
     _become_master(group, session, own, behind, by_order=bool(accepted_by), proof=find_proof(group, record))
     old = group.names.get(record.master or 0, "the old primary")
     return Promoted(judged.reason, judged.lost, failover=name_failover(old, record.term + 1) if is_failover else "")
+
+
+def _succeed_by_tail(
+    group: Group,
+    session: Session,
+    record: SetRecord,
+    heard: Mapping[int, Heard],
+    missing: Collection[int],
+    until: float,
+) -> Promoted | None:
+    """Promote this replica with the end of the master's binary log. Return None while that disk is in no pod, or if
+    this replica is no sound copy. Raises Refused."""
+    own, master = heard[group.me], record.master
+    if master is None or master == _FORMER or not group.is_gone(master) or record.is_guess or record.anew:
+        return None
+    if own.trouble or own.apart or group.me not in record.armed:
+        return None
+    name, old, received = group.names[group.me], group.name(master), [each.has for each in heard.values()]
+    try:
+        fetch_tail(group, session, record, received, until, lambda: _give_way_to_master(group, record))
+    except Away:
+        return None
+    except Doubt as doubt:
+        told = f"{name} is not promoted: waiting for the server of {old}, because {doubt}"
+        raise Refused(f"{told}. If that server cannot start: {group.loss_order}") from doubt
+    _become_master(group, session, look(session), missing)
+    return Promoted(f"promoted {name}: it has fetched the end of the binary log from the disk of {old}")
+
+
+def _give_way_to_master(group: Group, record: SetRecord) -> None:
+    """Raise Refused once the master's own server answers again."""
+    if record.master not in (None, _FORMER) and _is_back(group, record.master):
+        why = f"{group.name(record.master)} came back before {group.names[group.me]} had applied its relay log"
+        raise Refused(why, record.master)
 
 
 def _prefer_undamaged(group: Group, heard: Mapping[int, Heard]) -> None:

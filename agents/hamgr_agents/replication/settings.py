@@ -116,6 +116,7 @@ def server_settings(number: int = 0, data: str = "", log: str = "", threads: int
         "event-scheduler": "OFF",
         "init-file": f"{data}/{INIT_FILE}",
         "log-bin": log,
+        "max-binlog-size": 32 * 2**20,  # a failover reads the whole last log
         "relay-log": "relay-bin",
         "log-slave-updates": 1,
         "binlog-format": "ROW",

@@ -10,7 +10,8 @@ import re
 import socket
 import ssl
 import tempfile
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 
 from hamgr_agents.replication.gtid import Writers
@@ -86,15 +87,25 @@ def list_damaged_tables(sidecar: Sidecar, crashes: int) -> tuple[int, list[str]]
 
 
 def _ask(sidecar: Sidecar, request: str, lines: int) -> list[str]:
+    with (
+        send_request(sidecar, request) as connection,
+        connection.makefile(encoding="utf-8", errors="replace") as stream,
+    ):
+        return [stream.readline(_LINE).strip() for _ in range(lines)]
+
+
+@contextmanager
+def send_request(sidecar: Sidecar, request: str) -> Iterator[socket.socket]:
+    """Yield the connection on which the answer comes. Raises OSError."""
     with ExitStack() as stack:
         connection = stack.enter_context(socket.create_connection((sidecar.host, sidecar.port), _ANSWER_S))
         if sidecar.ca:
             connection = stack.enter_context(_tls(sidecar).wrap_socket(connection))
-        stream = stack.enter_context(connection.makefile(encoding="utf-8", errors="replace"))
-        nonce = stream.readline(_LINE).strip()
+        with connection.makefile(encoding="utf-8", errors="replace") as stream:
+            nonce = stream.readline(_LINE).strip()
         proof = hashlib.sha256(f"{nonce}{sidecar.key}{nonce}".encode()).hexdigest()
         connection.sendall(f"{proof} {request}\n".encode())
-        return [stream.readline(_LINE).strip() for _ in range(lines)]
+        yield connection
 
 
 def _tls(sidecar: Sidecar) -> ssl.SSLContext:

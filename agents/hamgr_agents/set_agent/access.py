@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from math import inf
 
@@ -41,9 +42,11 @@ from hamgr_agents.replication.instance_pod import (
     data_claim,
     find_account_secret,
     find_copy_certificate,
+    has_log_server,
     reports_as,
     reports_damage,
 )
+from hamgr_agents.replication.log_server import Doubt, LogServer, serve_logs
 from hamgr_agents.replication.sidecar import Sidecar, list_damaged_tables
 from hamgr_agents.set_agent.init_container import preparation_id, preparation_variable
 from hamgr_agents.set_agent.parameters import copy_port_of, promotes_without_disk, replica_user_of
@@ -83,6 +86,7 @@ class SetAccess(MariaDbAgent):
         self._guard = threading.Lock()
         self._absent_keys: dict[tuple[str, str, str], float] = {}  # until when they are not looked for again
         self._damage: dict[tuple[str, int], tuple[object, float, Damage]] = {}  # of which run, and until when
+        self._doubted_logs: dict[str, tuple[object, str]] = {}  # by set: of which run of a pod, and why
         self._passwords: dict[tuple[str, str, str], Cached] = {}
 
     def _is_up(self, ctx: ActionContext, number: int) -> bool:
@@ -140,7 +144,32 @@ class SetAccess(MariaDbAgent):
             stray_writes=lambda number: self._read_marks(ctx, number)[1].stray_writes,
             find_marked=lambda: self._find_marked_primary(ctx),
             is_marked=lambda number: self._is_marked_primary(ctx, number),
+            serve_logs=lambda number, check_rival: self._serve_logs(ctx, number, terms, check_rival),
         )
+
+    @contextmanager
+    def _serve_logs(
+        self, ctx: ActionContext, number: int, terms: Terms, check_rival: Callable[[], None]
+    ) -> Iterator[LogServer]:
+        """A pod whose logs were in doubt is not asked again, because that would slow its own server's recovery."""
+        pod = next(self._running(ctx, number), None)
+        if pod is None:
+            raise NoPod(f"instance {number} has no pod yet")
+        if not has_log_server(pod):
+            raise Doubt("its pod was made by an earlier release")
+        run = uid_of(pod), count_crashes(pod, ctx.text("container")), preparation_id(pod)
+        doubted, why = self._doubted_logs.get(ctx.resource, (None, ""))
+        if doubted == run:
+            raise Doubt(why)
+        sidecar, ca = self._sidecar(ctx, pod, terms.password), terms.ca if certificates_of(pod) else ""
+        try:
+            with serve_logs(sidecar, ca, check_rival) as logs:
+                yield logs
+        except OSError as error:  # it is asked again: the pod may still be starting
+            raise Doubt(f"its sidecar does not answer: {said(error)}") from error
+        except Doubt as doubt:
+            self._doubted_logs[ctx.resource] = run, str(doubt)
+            raise
 
     def _find_marked_primary(self, ctx: ActionContext) -> int | None:
         """Return the last primary by the claims' marks, or None if they know of no promotion. Raises KubeError.

@@ -35,14 +35,14 @@ WEIGHTS = (10, 10, 10, 1)
 
 
 @contextmanager
-def conflicting_writers(primary):
-    """Yield a function that waits for so many more commits."""
+def conflicting_writers(primary, pause_s=0):
+    """Yield a function that waits for so many more commits. pause_s: between a client's transactions."""
     stop, commits = threading.Event(), []
 
     def write(seed):
         chance = random.Random(seed)
         with Session(primary.login("app", "app", 60)) as session:
-            while not stop.is_set() and len(commits) < 100_000:
+            while not stop.wait(pause_s) and len(commits) < 100_000:
                 (statements,) = chance.choices(list(TRANSACTIONS.values()), WEIGHTS)
                 keys = {"a": chance.randrange(30), "b": chance.randrange(30)}
                 try:
@@ -109,7 +109,7 @@ def test_a_replica_that_is_backed_up_under_load_keeps_applying(pair):
 @pytest.mark.long
 def test_a_replica_that_restarts_under_load_can_take_over_again(pair):
     primary, replica = pair.databases
-    with conflicting_writers(primary) as await_commits:
+    with conflicting_writers(primary, pause_s=0.1) as await_commits:  # unpaced, the two would race for the processor
         await_commits(300)
         replica.kill()
         wait_until(lambda: pair.tend(0).alone and not pair.look(0).waits)

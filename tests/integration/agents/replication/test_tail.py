@@ -1,0 +1,183 @@
+"""With `failover: disk`, a replica is promoted once it has the end of the binary log from the primary's disk."""
+
+import hashlib
+import os
+import random
+import signal
+import subprocess
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from fixtures.databases import needs_mariadb, write
+from fixtures.ports import free_port
+from fixtures.replicated_set import started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication import log_server, tail
+from hamgr_agents.replication.log_server import serve_logs
+from hamgr_agents.replication.promotion import Refused
+from hamgr_agents.replication.sidecar import Sidecar
+
+pytestmark = needs_mariadb
+SCRIPTS = Path(log_server.__file__).parent
+ROWS = set(range(60))
+
+
+class LeaderDied(BaseException):
+    pass
+
+
+def choose_ports():
+    """Return a copy port whose next port is free too."""
+    ports = set()
+    while not (found := {port for port in ports if port + 1 in ports}):
+        ports.add(free_port())
+    return min(found)
+
+
+@pytest.fixture
+def pair(databases):
+    """The primary has acknowledged rows that the replica has not received, as after cancelled commits."""
+    made = started(databases, 2)
+    made.terms = replace(made.terms, disk_only=True)
+    primary, replica = made.databases
+    write(primary, range(20))
+    replica.sql("STOP SLAVE IO_THREAD")
+    primary.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+    write(primary, range(20, 30))
+    primary.sql("FLUSH BINARY LOGS", "CREATE TABLE app.copy SELECT * FROM app.t")
+    write(primary, range(30, 60))
+    return made
+
+
+@contextmanager
+def moved_disk(pair):
+    """Crash the primary, and start its sidecar without its server."""
+    primary = pair.databases[0]
+    primary.kill()
+    pair.gone = {0}
+    (primary.home / "replica").write_text("follow")
+    for path in (primary.home, primary.data, *primary.data.glob("mysql-bin.*")):  # the log server runs as mysql
+        path.chmod(0o755)
+    sidecar = Sidecar("127.0.0.1", choose_ports(), "follow")
+    variables = {"DATA": primary.data, "LOG": "mysql-bin", "PASSWORDS": primary.home, "HOST": sidecar.host}
+    variables |= {"LISTEN": sidecar.port, "LOG_SERVER": (SCRIPTS / "log_server.sh").read_text()}
+    env = {"PATH": os.environ["PATH"]} | {f"HAMGR_{name}": str(value) for name, value in variables.items()}
+    pair.serve_logs = lambda _number, check_rival: serve_logs(sidecar, "", check_rival)
+    with subprocess.Popen(["sh", SCRIPTS / "donor.sh"], env=env, process_group=0) as process:
+        try:
+            yield
+        finally:
+            os.killpg(process.pid, signal.SIGTERM)
+
+
+def find_last_log(database):
+    return max(database.data.glob("mysql-bin.*[0-9]"))
+
+
+def hash_logs(database):
+    return {path.name: hashlib.sha256(path.read_bytes()).digest() for path in database.data.glob("mysql-bin.*")}
+
+
+def assert_own_server_resumes(pair):
+    pair.databases[0].start()
+    pair.gone = set()
+    assert "remains the master" in pair.promote(0).reason
+    assert pair.databases[0].ids() == ROWS
+
+
+def test_the_replica_gets_every_row_and_the_old_primary_follows_it(pair):
+    old, new = pair.databases
+    with moved_disk(pair):
+        before = hash_logs(old)
+        done = pair.promote(1, within_s=60)
+        assert hash_logs(old) == before
+    assert ("fetched the end of the binary log" in done.reason, done.has_all, done.failover) == (True, True, "")
+    assert new.ids() == ROWS
+    old.start()
+    pair.gone = set()
+    pair.settle()
+    write(new, range(60, 61))
+    wait_until(lambda: old.ids() == {*ROWS, 60})
+
+
+def overwrite(path, data):
+    with path.open("r+b") as file:
+        file.seek(path.stat().st_size // 2)
+        file.write(data)
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        pytest.param(lambda old: overwrite(find_last_log(old), b"XX"), id="flipped"),
+        pytest.param(lambda old: overwrite(find_last_log(old), bytes(512)), id="zeros", marks=pytest.mark.long),
+        pytest.param(
+            lambda old: overwrite(min(old.data.glob("mysql-bin.*[0-9]")), random.Random(1).randbytes(2000)),
+            id="earlier-log",
+            marks=pytest.mark.long,
+        ),
+        pytest.param(lambda old: min(old.data.glob("mysql-bin.*[0-9]")).unlink(), id="missing", marks=pytest.mark.long),
+    ],
+)
+def test_a_damaged_log_promotes_no_replica(pair, damage):
+    with moved_disk(pair):
+        damage(pair.databases[0])
+        with pytest.raises(Refused, match="waiting for the server of db:0, because"):
+            pair.promote(1, within_s=60)
+    assert (pair.record.master, pair.look(1).read_only) == (0, True)
+
+
+@pytest.mark.long
+def test_the_new_log_of_an_earlier_recovery_does_not_hide_damage(pair):
+    old = pair.databases[0]
+    old.kill()
+    overwrite(find_last_log(old), b"XX")
+    old.start()
+    with moved_disk(pair), pytest.raises(Refused, match="has no readable transaction"):
+        pair.promote(1, within_s=60)
+    assert_own_server_resumes(pair)
+
+
+def test_a_table_that_bypassed_the_log_just_before_the_crash_is_kept_by_the_disks_own_server(pair):
+    old, new = pair.databases
+    old.sql("SET sql_log_bin = 0", "CREATE TABLE app.restored (id INT PRIMARY KEY)")
+    with moved_disk(pair), pytest.raises(Refused, match="its disk has 3 tables, and the replica has 2"):
+        pair.promote(1, within_s=60)
+    assert_own_server_resumes(pair)
+    pair.settle()
+    write(old, range(60, 61))
+    wait_until(lambda: new.ids() == {*ROWS, 60})
+
+
+@pytest.mark.long
+def test_a_disk_that_was_set_back_promotes_no_replica(pair):
+    old, new = pair.databases
+    old.take_snapshot()
+    write(old, range(60, 61))
+    new.sql("START SLAVE IO_THREAD")
+    wait_until(lambda: 60 in new.ids())
+    old.restore()
+    with moved_disk(pair), pytest.raises(Refused, match="before transactions that the set has had"):
+        pair.promote(1, within_s=60)
+
+
+def test_the_next_leader_finishes_a_tail_that_its_predecessor_began(pair, monkeypatch):
+    new = pair.databases[1]
+
+    def die(*_):
+        raise LeaderDied
+
+    with moved_disk(pair):
+        with monkeypatch.context() as first, new.session() as holder:
+            holder.rows("START TRANSACTION READ WRITE")
+            holder.rows("INSERT INTO app.t VALUES (45, 0)")  # the replica gets no further
+            follow = tail.follow
+            first.setattr(tail, "follow", lambda *to: (follow(*to), wait_until(lambda: 20 in new.ids()), die()))
+            with pytest.raises(LeaderDied):
+                pair.promote(1, within_s=60)
+            assert (pair.record.master, new.ids() < ROWS) == (0, True)
+        pair.tend(1)
+        pair.promote(1, within_s=60)
+    assert new.ids() == ROWS
