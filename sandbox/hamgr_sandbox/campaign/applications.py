@@ -95,7 +95,7 @@ class KeyValue:
     selector = f"hamgr.io/resource={APPLICATION}"
     group, service, resource = "store", APPLICATION, APPLICATION
     speaks, port = "kv", PORT
-    busy = False
+    query_limit_ms = 0
     zones: tuple[str, ...] = ()
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
@@ -200,7 +200,9 @@ class ReplicatedPair:
     ) -> None:
         """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof.
         busy: many clients and a query watchdog, and replicas do not sync their relay logs."""
-        self.busy = busy
+        self._busy = busy
+        # With `failover: replica`, only a KILL after the commit guard's pin is safe.
+        self.query_limit_ms = {"replica": 1000, "disk": 100}[failover] if busy else 0
         self._cloud = cloud
         self._failover = failover
         self._instances = instances
@@ -218,7 +220,7 @@ class ReplicatedPair:
         return _SET.format(
             failover=self._failover,
             promote_after=promote_after,
-            syncs=str(not self.busy).lower(),
+            syncs=str(not self._busy).lower(),
             instances=self._instances,
             monitor_s=shape.monitor_s,
         )

@@ -109,7 +109,7 @@ class Application(Protocol):
     service: str
     resource: str
     speaks: str
-    busy: bool  # see `partitioned_client`
+    query_limit_ms: int  # see `partitioned_client`
     port: int
     zones: tuple[str, ...]  # of the nodes, if they have any
 

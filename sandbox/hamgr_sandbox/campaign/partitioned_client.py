@@ -3,8 +3,8 @@
 Clients outside cannot reach an old writer that is cut off; this one can. Whatever it is promised must be there in the
 end, just as for everybody else: so a writer that lost its disk or its part may not acknowledge anything any more.
 
-``python -m hamgr_sandbox.campaign.partitioned_client kv|sql ADDRESS PORT PREFIX [busy]`` prints a line for each
-acknowledged write. With ``busy``, sixteen clients write beside a query watchdog.
+``python -m hamgr_sandbox.campaign.partitioned_client kv|sql ADDRESS PORT PREFIX [LIMIT_MS]`` prints a line for each
+acknowledged write. With a limit, sixteen clients write beside a query watchdog.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ _BUSY_CLIENTS, _BUSY_PACE_S = 16, 0.2
 class PartitionedClient:
     """The client on one node, from start to `stop`, which may be called again."""
 
-    def __init__(self, host: Host, speaks: str, address: tuple[str, int], prefix: str, *, busy: bool = False) -> None:
+    def __init__(self, host: Host, speaks: str, address: tuple[str, int], prefix: str, *, limit_ms: int = 0) -> None:
         """speaks: as in `client.SESSIONS`."""
         module = "hamgr_sandbox.campaign.partitioned_client"
         command = [sys.executable, "-m", module, speaks, address[0], str(address[1]), prefix]
         self._process = subprocess.Popen(
-            host.inside([*command, "busy"] if busy else command),
+            host.inside([*command, str(limit_ms)] if limit_ms else command),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
@@ -60,12 +60,12 @@ class PartitionedClient:
 
 def main(arguments: Sequence[str]) -> None:
     """Write until the standard input ends."""
-    speaks, host, port, prefix, *busy = arguments
+    speaks, host, port, prefix, *limit_ms = arguments
     address, stop = (host, int(port)), threading.Event()
     connect = partial(SESSIONS[speaks], address)
-    if busy:
+    if limit_ms:
         clients = [Client(connect, f"{prefix}{lane}-", _BUSY_PACE_S) for lane in range(_BUSY_CLIENTS)]
-        threading.Thread(target=kill_slow_statements, args=(address, stop), daemon=True).start()
+        threading.Thread(target=kill_slow_statements, args=(address, int(limit_ms[0]), stop), daemon=True).start()
     else:
         clients = [Client(connect, prefix)]
     for client in clients:

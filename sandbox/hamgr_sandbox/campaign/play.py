@@ -232,7 +232,11 @@ class Play:
         host = self._harness.sandbox.host(str(pod["spec"]["nodeName"]))
         application, address = self._harness.application, str(pod["status"]["podIP"])
         inside = PartitionedClient(
-            host, application.speaks, (address, application.port), f"{seed}-inside-", busy=application.busy
+            host,
+            application.speaks,
+            (address, application.port),
+            f"{seed}-inside-",
+            limit_ms=application.query_limit_ms,
         )
         try:
             yield
