@@ -18,6 +18,8 @@ from hamgr_agents.replication import log_server, tail
 from hamgr_agents.replication.log_server import serve_logs
 from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.sidecar import Sidecar
+from hamgr_agents.sql import Login, Session
+from integration.agents.replication.test_tls import certificates
 
 pytestmark = needs_mariadb
 SCRIPTS = Path(log_server.__file__).parent
@@ -52,8 +54,8 @@ def pair(databases):
 
 
 @contextmanager
-def moved_disk(pair):
-    """Crash the primary, and start its sidecar without its server."""
+def moved_disk(pair, tls=None):
+    """Crash the primary, and start its sidecar without its server. tls: a folder with certificates."""
     primary = pair.databases[0]
     primary.kill()
     pair.gone = {0}
@@ -61,10 +63,14 @@ def moved_disk(pair):
     for path in (primary.home, primary.data, *primary.data.glob("mysql-bin.*")):  # the log server runs as mysql
         path.chmod(0o755)
     sidecar = Sidecar("127.0.0.1", choose_ports(), "follow")
+    ca = str(tls / "ca.crt") if tls else ""
+    if tls:
+        identity = (tls / "tls.crt").read_text() + (tls / "tls.key").read_text()
+        sidecar = replace(sidecar, ca=Path(ca).read_text(), identity=identity)
     variables = {"DATA": primary.data, "LOG": "mysql-bin", "PASSWORDS": primary.home, "HOST": sidecar.host}
-    variables |= {"LISTEN": sidecar.port, "LOG_SERVER": (SCRIPTS / "log_server.sh").read_text()}
+    variables |= {"LISTEN": sidecar.port, "TLS": tls or "", "LOG_SERVER": (SCRIPTS / "log_server.sh").read_text()}
     env = {"PATH": os.environ["PATH"]} | {f"HAMGR_{name}": str(value) for name, value in variables.items()}
-    pair.serve_logs = lambda _number, check_rival: serve_logs(sidecar, "", check_rival)
+    pair.serve_logs = lambda _number, check_rival: serve_logs(sidecar, ca, check_rival)
     with subprocess.Popen(["sh", SCRIPTS / "donor.sh"], env=env, process_group=0) as process:
         try:
             yield
@@ -100,6 +106,25 @@ def test_the_replica_gets_every_row_and_the_old_primary_follows_it(pair):
     pair.settle()
     write(new, range(60, 61))
     wait_until(lambda: old.ids() == {*ROWS, 60})
+
+
+@pytest.mark.long
+def test_a_large_row_is_fetched_by_tls(pair, monkeypatch):
+    old, new = pair.databases
+    old.sql("SET GLOBAL max_allowed_packet = 64 << 20")
+    old.sql("CREATE TABLE app.large (id INT PRIMARY KEY) SELECT 1 AS id, REPEAT('x', 20 << 20) AS text")
+    follow, ciphers = tail.follow, []
+
+    def note_cipher(session, source):
+        with Session(Login(source.host, source.port, source.user, source.password)) as log_server:
+            ciphers.append(log_server.rows("SHOW STATUS LIKE 'Ssl_cipher'")[0][1])
+        follow(session, source)
+
+    monkeypatch.setattr(tail, "follow", note_cipher)
+    with moved_disk(pair, certificates(old.home / "tls")):
+        pair.promote(1, within_s=60)
+    assert list(map(bool, ciphers)) == [True]
+    assert new.sql("SELECT LENGTH(text) FROM app.large") == [(20 << 20,)]
 
 
 def overwrite(path, data):
