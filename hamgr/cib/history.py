@@ -486,6 +486,11 @@ def is_unsure(entry: ResourceHistory) -> bool:
     return _is_under_way(entry) or is_unprobed(entry)
 
 
+def is_starting(entry: ResourceHistory) -> bool:
+    """Whether its start is under way."""
+    return _is_under_way(entry, ("start",))
+
+
 def is_unprobed(entry: ResourceHistory) -> bool:
     """Whether it was started once, and its history was dropped since."""
     return not entry.ops and entry.started is not None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
@@ -32,7 +33,7 @@ def peers_among(
             number = number_of(entry.id) or 0
             params = dict(entry.started.params) if entry.started is not None else {}
             peer = Peer(entry.id, number, state.name, role, "", state.name in lost, dict(state.attributes), params)
-            found[base_of(entry.id)].append(peer)
+            found[base_of(entry.id)].append(replace(peer, starting=history.is_starting(entry)))
     placed = {peer.instance for peers in found.values() for peer in peers}
     for instance in configured.primitives.keys() - placed:
         if (missing := number_of(instance)) is not None:

@@ -77,7 +77,8 @@ def test_a_restore_without_the_binary_log_is_reported_and_survives_a_crash(slow_
     stage.wait(is_replaced, PATIENCE_S, "the failover")
     act.mend(stage, node)
     assert stage.ask("SELECT COUNT(*) FROM demo.orders", master=True) == [(1000,)]
-    stage.order(*command.split(), "--yes")
+    stage.order(*command.split())
+    stage.wait(lambda: not list_warnings(), PATIENCE_S, "the warning to end")
     stage.wait_until_alike()
     assert stage.ask("SELECT COUNT(*) FROM demo.orders", master=False) == [(1000,)]
 

@@ -74,7 +74,7 @@ class Terms:
 @dataclass(frozen=True, slots=True)
 class Group:
     """``names`` are all instances by number, ``gone`` those that are proved to run nowhere, ``lost`` those whose node
-    is lost or being fenced.
+    is lost or being fenced. ``starting``: those that were gone, and whose start has not ended.
 
     locate(number): how that one is asked now; raises Away. disk(number): which disk it has; empty: not known.
     seed(number): by which order its pod has had its data replaced; empty: by none. resource, node: of this
@@ -101,6 +101,7 @@ class Group:
     stray_writes: Callable[[int], str] = lambda _number: ""
     find_marked: Callable[[], int | None] = lambda: None
     is_marked: Callable[[int], bool] = lambda _number: False
+    starting: frozenset[int] = frozenset()
     serve_logs: Callable[[int, Callable[[], None]], AbstractContextManager[LogServer]] | None = None
 
     @property
@@ -138,6 +139,10 @@ class Group:
     def is_gone(self, number: int) -> bool:
         """Whether it is proved to run nowhere. Of one beyond clone-max nothing is told any more once it is stopped."""
         return number in self.gone or number not in self.names
+
+    def has_stopped_writing(self, number: int) -> bool:
+        """Whether it is proved to take no writes, though it may not answer: every start is read-only."""
+        return self.is_gone(number) or number in self.starting
 
     def session(self, number: int) -> Session:
         """One that only asks; other instances are not waited for long. Raises Away, and what sessions raise."""

@@ -568,7 +568,7 @@ def _succeed_by_tail(
     """Promote this replica with the end of the master's binary log. Return None while that disk is in no pod, or if
     this replica is no sound copy. Raises Refused."""
     own, master = heard[group.me], record.master
-    if master is None or master == _FORMER or not group.is_gone(master) or record.is_guess or record.anew:
+    if master is None or master == _FORMER or not group.has_stopped_writing(master) or record.is_guess or record.anew:
         return None
     if own.trouble or own.apart or group.me not in record.armed:
         return None
@@ -607,7 +607,7 @@ def _former_master(record: SetRecord) -> str:
 
 def _require_gone(group: Group, record: SetRecord) -> None:
     """Of a master that does not answer. Raises Refused."""
-    if record.master not in (None, _FORMER) and not group.is_gone(record.master):
+    if record.master not in (None, _FORMER) and not group.has_stopped_writing(record.master):
         raise Refused(f"{group.name(record.master)} does not answer, and is not confirmed to be stopped")
 
 

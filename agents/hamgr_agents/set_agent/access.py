@@ -72,6 +72,12 @@ def is_ordered_by_operator(order: str) -> bool:
     return bool(order) and not order.startswith("hamgr ")
 
 
+def _list_starting(ctx: ActionContext) -> frozenset[int]:
+    """An instance that is on record on two nodes has a peer for each."""
+    others = {peer.number for peer in ctx.peers if not peer.starting or peer.lost}
+    return frozenset({peer.number for peer in ctx.peers} - others)
+
+
 @dataclass(frozen=True, slots=True)
 class Cached:
     value: str
@@ -144,6 +150,7 @@ class SetAccess(MariaDbAgent):
             stray_writes=lambda number: self._read_marks(ctx, number)[1].stray_writes,
             find_marked=lambda: self._find_marked_primary(ctx),
             is_marked=lambda number: self._is_marked_primary(ctx, number),
+            starting=_list_starting(ctx),
             serve_logs=lambda number, check_rival: self._serve_logs(ctx, number, terms, check_rival),
         )
 

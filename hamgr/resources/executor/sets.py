@@ -164,7 +164,8 @@ class Peer:
     number: 0 of all instances of an anonymous clone. node: where it is, empty: nowhere. lost: that node is lost, or
     being fenced. pod_ip: of its pod, empty while that has none. attributes: the transient attributes of its node.
     params: with which it was started there, without secrets. unsure: it is on no node by the records, but has yet to
-    be probed where it ran, which is the node that `lost` is about then: nothing proves its end.
+    be probed where it ran, which is the node that `lost` is about then: nothing proves its end. starting: its start is
+    under way, so its last run is proved to have ended, and it has not been promoted since.
     """
 
     instance: str
@@ -176,6 +177,7 @@ class Peer:
     attributes: Mapping[str, str] = field(default_factory=dict)
     params: Mapping[str, str] = field(default_factory=dict)
     unsure: bool = False
+    starting: bool = False
 
     @property
     def score(self) -> int:

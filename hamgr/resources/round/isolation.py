@@ -44,6 +44,7 @@ from hamgr.resources.state.peers import Peers
 from hamgr.resources.transition.current import Transitions
 from hamgr.resources.transition.followers import found_in_role
 from hamgr.resources.transition.refusals import Refusals
+from hamgr.resources.transition.run import TransitionRun
 
 _TIMEOUT_MS = 10_000
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 2.0
@@ -224,11 +225,20 @@ class Isolations:
                     self._transitions.reschedule(f"the Services of {name} need no fence of {node}")
 
     def _retry_refused_promotions(self) -> None:
-        """A refusal is otherwise retried after its transition, which lasts as long as the fence."""
+        """A refusal is otherwise retried after its transition, which lasts as long as a fence or a crash recovery."""
         run = self._transitions.run
-        if run is None or not run.awaits_fence or run.operations:
-            return
+        if run is not None and (self._may_pass_fence(run) or self._may_pass_start(run)) and self._refusals.take_due():
+            self._transitions.reschedule("retrying a refused promotion")
+
+    def _may_pass_fence(self, run: TransitionRun) -> bool:
+        if not run.awaits_fence or run.operations:
+            return False
         configured, records = self._cluster.configured, self._cluster_state.records
         passes_fence = any(list_unrelated_nodes(configured, records, name) for name in list_proof_sets(configured))
-        if (passes_fence or find_isolated(records)) and self._refusals.take_due():
-            self._transitions.reschedule("retrying a refused promotion")
+        return passes_fence or bool(find_isolated(records))
+
+    def _may_pass_start(self, run: TransitionRun) -> bool:
+        """The old primary's new pod may give a replica what it lacks, long before that pod's server answers."""
+        if run.awaits_fence or any(action.task != "start" for action in run.operations):
+            return False
+        return any(base_of(action.resource) in self._refusals.promotions for action in run.operations)

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 import yaml
 from fixtures.leader_world import ModelExecutor, World
-from hamgr_sandbox.examples import FAST_PAIR, FAST_THREE
+from hamgr_sandbox.examples import FAST_PAIR, FAST_THREE, REPLICATED
 
 from hamgr.cib import history
 from hamgr.cib.ocf import ExecStatus, Ocf
@@ -14,6 +14,7 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.fencing.fencer.records import Phase
 from hamgr.resources.executor.operations import OpResult
 from hamgr.resources.executor.sets import ISOLATE
+from hamgr.resources.peer_records import peers_among
 from hamgr.resources.planner.replication import isolated
 from hamgr.resources.planner.stages import plan
 
@@ -257,3 +258,27 @@ def test_the_status_says_why_no_replica_is_promoted_while_the_fence_hangs(answer
     assert "`hamgr switchover mariadb-set n" in finding.text
     world.settle()
     assert not list(world.leader.resources.isolations.list_findings())
+
+
+def test_a_refused_promotion_is_tried_again_while_the_old_primary_starts(answers):
+    answers[ISOLATE] = Ocf.ERR_UNIMPLEMENTED
+    world = SetWorld.at_rest(REPLICATED.read_cluster_file())
+    world.refuses = True
+    world.lose_primary()
+    world.fenced(world.fence)
+
+    def run_beside_start(rounds):
+        for _ in range(rounds):
+            world.advance(0.5)
+            for op in [each for each in world.executor.in_flight if (each.task, each.name) != ("start", world.old)]:
+                world.end(op)
+
+    run_beside_start(20)
+    assert [(op.task, op.name) for op in world.executor.in_flight] == [("start", world.old)]
+    peers = peers_among(world.leader.cluster.configured, world.cluster_state.records.member_states, ())
+    assert [peer.instance for peer in peers["mariadb"] if peer.starting] == [world.old]
+    world.refuses = False
+    run_beside_start(20)
+    assert world.where("writes") == world.successors() != []
+    assert ("start", world.old) in [(op.task, op.name) for op in world.executor.in_flight]
+    assert not world.violations
