@@ -179,9 +179,7 @@ class Probes:
 
     def visit(self, node: str) -> None:
         """Dial a healthy node's kubelet once in a while, so that a later silence means something."""
-        signs = self.read(node)
-        is_new_failure = signs.is_port_failing and not signs.is_port_closed
-        is_due = self._is_due(node, Channel.KUBELET_PORT, STALE_S if is_new_failure else ROUTINE_S)
+        is_due = self._is_due(node, Channel.KUBELET_PORT, _choose_pause_s(self.read(node)))
         if is_due and self._cache is not None and (obj := self._cache.get(NODE, node)):
             self._dial_kubelet(obj)
         if self._clock() >= self._tidy_at:
@@ -271,3 +269,15 @@ class Probes:
     def _is_routine(self, node: str) -> bool:
         signs = self.read(node)
         return signs.is_port_closed and not signs.unheard_s
+
+
+def _choose_pause_s(signs: Signs) -> float:
+    """Return the time between two dials of a healthy node's kubelet.
+
+    After a failure the pauses double from the last one. So a port that was silent during a cut answers right after it,
+    and does not count as closed at the next crash.
+    """
+    asked = signs.samples.get(Key(Channel.KUBELET_PORT, Result.ASKED))
+    if asked is None or not signs.is_port_failing:
+        return ROUTINE_S
+    return min(2 * (asked.at - asked.previous_at), ROUTINE_S if signs.is_port_closed else STALE_S)

@@ -133,6 +133,20 @@ def test_a_port_is_closed_if_it_fails_while_its_node_is_well(daemon, failure, ha
     assert daemon.suspect(1).port.is_closed is is_closed
 
 
+def test_a_port_that_was_silent_during_a_long_cut_does_not_count_as_closed_at_the_next_crash(daemon):
+    daemon.listen(1, "n2", "n3")
+    daemon.probes.visit("n2")
+    daemon.kubelet = Heard.SILENCE
+    daemon.listen(20, "n3")
+    daemon.kubelet = Heard.ANSWER
+    for _ in range(3):
+        daemon.listen(1, "n2", "n3")
+        daemon.probes.visit("n2")
+    daemon.kubelet = Heard.SILENCE
+    daemon.listen(2, "n3")
+    assert daemon.probes.read("n2").port.silent_s is not None
+
+
 def test_silent_kubelets_keep_no_other_from_being_asked_and_their_dials_do_not_pile_up(monkeypatch):
     daemon, ended = Daemon(monkeypatch, pool=None), threading.Event()
     daemon.kubelet = lambda node: Heard.ANSWER if node == "well" or not ended.wait(30) else Heard.SILENCE
