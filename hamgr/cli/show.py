@@ -25,9 +25,9 @@ from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.render.config import operation
 from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.table import table
-from hamgr.cli.screen import wants_short_form
 from hamgr.cli.status import fetch
 from hamgr.cli.workload_names import AS_SERVER, AS_WHOLE
+from hamgr.cluster.tree import has_resources
 from hamgr.clusterfile.agents import name_of, registry_name
 from hamgr.masking import is_secret_name
 from hamgr.resources.planner.preview import roles_of
@@ -51,6 +51,7 @@ def _live(ctx: click.Context) -> Live:
 @click.pass_context
 def list_(ctx: click.Context, what: str, output: str, *, full: bool = False) -> int:
     """List resources, nodes, or database instances with their role, address, lag and ability to fail over."""
+    del full  # it has one form
     rows: list[dict[str, Any]]
     if what == "instances":
         with closing(open_store(target(ctx))) as store:
@@ -62,8 +63,6 @@ def list_(ctx: click.Context, what: str, output: str, *, full: bool = False) -> 
             live = read_live(store)
             _warn_if_stale(store)
         rows = list((_resources if what == "resources" else _nodes)(live))
-        if what == "resources" and output == TEXT and wants_short_form(live.status, full=full):
-            rows = [row for row in rows if row["agent"] == "protected"]  # without the built-in fence device
     if output != TEXT:
         click.echo(as_document(rows, output))
         return Exit.OK
@@ -95,7 +94,8 @@ def _resources(live: Live) -> Iterator[dict[str, Any]]:
 
     for workload in (each for each in live.status.protected if is_in_given_namespace(each.id)):
         yield {"resource": workload.id, "agent": "protected", "in": "", "nodes": workload.nodes}
-    for top in live.cib().resources:
+    is_scheduled = has_resources(live.snapshot.configured, live.state.records.states)  # or only the built-in fencing
+    for top in live.cib().resources if is_scheduled else ():
         yield row(top, "")
         inner = top.members if isinstance(top, Group) else filter(None, (getattr(top, "member", None),))
         for member in inner:

@@ -172,6 +172,7 @@ def _decide(options: Options) -> _Decision:
 def _plan(options: Options, now: int) -> _Decision:
     """Decide as the daemon does. A CIB needs none of these imports."""
     from hamgr.cli.simulate_snapshot import read_live_snapshot, read_snapshot_file
+    from hamgr.cluster.tree import has_resources
     from hamgr.resources.planner.placement.assembly import Assembler
     from hamgr.resources.planner.stages import plan
     from hamgr.resources.planner.waits import explain_waits
@@ -186,6 +187,10 @@ def _plan(options: Options, now: int) -> _Decision:
     injected = _inject(options, Assembler(snapshot.leader).assemble(snapshot.configured.cib, snapshot.records, ()))
     snapshot = replace(snapshot.with_states(injected.node_states), now=now if options.at else snapshot.now)
     planned = plan(snapshot)
+    if not has_resources(snapshot.configured, snapshot.records.states):  # the leader would only fence
+        fences = tuple(action for action in planned.transition.actions if action.task == "stonith")
+        transition = replace(planned.transition, actions=fences, edges=())
+        return _Decision(replace(planned.cib, resources=()), file, snapshot.now, transition)
     for wait in explain_waits(snapshot, planned):
         print(f"note: {wait}", file=sys.stderr)
     return _Decision(planned.cib, file, snapshot.now, planned.transition)

@@ -16,7 +16,10 @@ def list_evidence(signs: Signs) -> list[list[str | float]]:
     found = [(key, each) for key, each in signs.samples.items() if _is_telling(key, each)]
     found.sort(key=lambda pair: (bool(pair[0].subject), bool(pair[0].observer), -pair[1].at))
     kept = sorted(found[:MOST_SAMPLES], key=lambda pair: pair[1].at)
-    return [[*map(str, key), round(signs.now - each.since, 1), round(signs.now - each.at, 1)] for key, each in kept]
+    return [
+        [*map(str, key), round(signs.now - signs.find_start(key), 1), round(signs.now - each.at, 1)]
+        for key, each in kept
+    ]
 
 
 def _is_telling(key: Key, sample: Sample) -> bool:

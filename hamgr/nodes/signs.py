@@ -16,6 +16,7 @@ from hamgr.nodes.times import DETECTION_S, HEARTBEAT_S, LATE_S, PAUSE_S, PROOF_S
 
 _RESULTS = (Result.ANSWER, Result.REFUSAL, Result.SILENCE)
 _RENEWED, _FOUND = Key(Channel.KUBELET_LEASE, Result.ANSWER), Key(Channel.KUBELET_LEASE, Result.ASKED)
+_BEAT = Key(Channel.HEARTBEAT, Result.ANSWER)
 _ROUND_TRIPS = 3  # a question to a slow store, the control loop's own requests, and the next question
 
 
@@ -63,7 +64,16 @@ class Signs:
         asked, last = self.samples.get(Key(channel, Result.ASKED)), self._find_last(channel)
         if asked is None or last is None or last[1].at < asked.since or self.now - last[1].received_at > lasts_s:
             return None
-        return last[0], last[1]._replace(since=max(last[1].since, asked.since))
+        return last[0], last[1]._replace(since=self.find_start(Key(channel, last[0])))
+
+    def find_start(self, key: Key) -> float:
+        """Return when a run of results began. It reaches across no gap in the questions, and no hamgrd's return."""
+        sample = self.samples[key]
+        asked, beat = (self.samples.get(each) for each in (Key(key.channel, Result.ASKED), _BEAT))
+        starts = [sample.since, asked.since if asked else -inf]
+        if beat and key.channel in (Channel.HAMGRD_PORT, Channel.MEMBER_LEASE) and sample.since < beat.at:
+            starts.append(sample.previous_at if sample.previous_at > beat.at else sample.at)
+        return max(each for each in starts if each <= sample.at)
 
     def is_asked(self, channel: Channel) -> bool:
         return self.measure_age_s(channel, Result.ASKED) <= STALE_S

@@ -1,4 +1,4 @@
-"""Delays the verdict that a node is lost by the wait that the planner chooses. Nothing is stopped meanwhile."""
+"""Delays the verdict that a node is lost by the wait that `fence_cost.py` chooses. Nothing is stopped meanwhile."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """state: LOST is subject to the node's time to return (`silent_nodes.py`).
+    """state: `node_monitor.py` puts off LOST for the time to return, and while a replica vouches for its primary.
 
     silent_s: for how long nothing there has answered. unheard_s: the same, if heartbeats have measured it; else 0.
     late_s: by how much the Lease of a node without hamgrd is late. held_by: the pod whose greeting keeps it from LOST.
@@ -63,11 +63,11 @@ class Verdict:
 
 
 def judge(signs: Signs, facts: Facts, limits: Limits) -> Verdict:
-    is_cut_off = facts.state is MEMBER and is_unreachable(signs, facts, limits) and signs.has_missed_member_lease
-    if facts.is_member and not is_cut_off and (facts.state is not MembershipState.FENCED or facts.is_cleared):
+    is_gone = facts.state is MEMBER and is_unreachable(signs, facts, limits) and signs.has_missed_member_lease
+    if facts.is_member and not is_gone and (facts.state is not MembershipState.FENCED or facts.is_cleared):
         state = MEMBER
     elif facts.state in UP:
-        state = _judge_up(signs, facts, limits, is_cut_off)
+        state = _judge_up(signs, facts, limits, is_gone)
     else:
         state = _judge_down(signs, facts, limits)
 
@@ -85,11 +85,11 @@ def judge(signs: Signs, facts: Facts, limits: Limits) -> Verdict:
     return Verdict(state, silent_s, unheard_s, late_s, held_by)
 
 
-def _judge_up(signs: Signs, facts: Facts, limits: Limits, is_cut_off: bool) -> MembershipState:
+def _judge_up(signs: Signs, facts: Facts, limits: Limits, is_gone: bool) -> MembershipState:
     """Judge a node that was up, and whose hamgrd does not vouch for it any more."""
     if facts.is_emptied:
         return MembershipState.OFFLINE
-    if is_cut_off and not (facts.has_left and facts.has_executor is None):
+    if is_gone and not (facts.has_left and facts.has_executor is None):
         return LOST
     if facts.has_executor is not None:  # while hamgrd restarts, the executor takes the kubelet's place
         if facts.has_executor and (facts.has_left or not facts.has_promised):

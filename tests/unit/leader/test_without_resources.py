@@ -1,9 +1,11 @@
 """A cluster without resources fences its lost nodes and makes its status without the scheduler."""
 
 import pytest
+from fixtures.command_view import read_as_command
 from fixtures.desk import Desk
 from fixtures.leader_world import FILE, World
 
+from hamgr.cli import show, simulate, simulate_snapshot
 from hamgr.cluster.membership import MembershipState
 from hamgr.resources.planner.preview import foresee
 from hamgr.resources.scheduler.state.working_set import WorkingSet
@@ -138,3 +140,12 @@ def test_a_preview_announces_only_what_the_leader_would_do():
     lose(world, "n2")
     foresight = foresee(world.leader.resources.observe())
     assert (len(foresight.changes), foresight.fenced) == (1, ("n2",))
+
+
+def test_simulate_and_list_do_not_show_the_built_in_fencing(monkeypatch, capsys):
+    live = read_as_command(World.at_rest(NO_RESOURCES))
+    monkeypatch.setattr(simulate_snapshot, "read_live_snapshot", lambda *_: (live.snapshot, live.cluster_file))
+    assert simulate.main(["--live", "--node-fail", "n2"]) == 0
+    said = "".join(capsys.readouterr())
+    assert ("Fence" in said, "stonith:hamgr" in said, "waits" in said) == (True, False, False)
+    assert list(show._resources(live)) == []

@@ -259,6 +259,17 @@ def test_a_follower_finds_a_crashed_peer_lost(daemon, reporters):
     assert daemon.lookout.is_lost("n2")
 
 
+@pytest.mark.parametrize("back_for_s", [2, 9])
+def test_the_evidence_does_not_join_two_silences_of_a_hamgrd(daemon, back_for_s):
+    lose_n2(daemon, "n3")
+    daemon.kubelet = Heard.ANSWER
+    daemon.listen(back_for_s, "n2", "n3")
+    lose_n2(daemon, "n3")
+    silences = [each for each in list_evidence(daemon.probes.read("n2")) if each[0] in ("member-lease", "hamgrd-port")]
+    assert [first_s <= 2 for *_, first_s, _ in silences] == [True, True]
+    assert daemon.lookout.is_lost("n2")
+
+
 def test_a_report_ends_with_the_next_heartbeat_that_does_not_repeat_it(daemon):
     lose_n2(daemon, "n3")
     daemon.listen(HEARTBEAT_S, "n3")
