@@ -30,14 +30,6 @@ class LeaderDied(BaseException):
     pass
 
 
-def choose_ports():
-    """Return a copy port whose next port is free too."""
-    ports = set()
-    while not (found := {port for port in ports if port + 1 in ports}):
-        ports.add(free_port())
-    return min(found)
-
-
 @pytest.fixture
 def pair(databases):
     """The primary has acknowledged rows that the replica has not received, as after cancelled commits."""
@@ -62,7 +54,7 @@ def moved_disk(pair, tls=None):
     (primary.home / "replica").write_text("follow")
     for path in (primary.home, primary.data, *primary.data.glob("mysql-bin.*")):  # the log server runs as mysql
         path.chmod(0o755)
-    sidecar = Sidecar("127.0.0.1", choose_ports(), "follow")
+    sidecar = Sidecar("127.0.0.1", free_port(), "follow")
     ca = str(tls / "ca.crt") if tls else ""
     if tls:
         identity = (tls / "tls.crt").read_text() + (tls / "tls.key").read_text()
