@@ -72,6 +72,7 @@ class Hearing:
         self._ring = Ring([node])
         self._reported: dict[str, float] = {}
         self._peers: frozenset[str] = frozenset()
+        self._has_peers_since = inf
         self._looked = self._listening_since = float("-inf")
 
     def introduce(self, addresses: Iterable[tuple[str, str]]) -> None:
@@ -92,6 +93,8 @@ class Hearing:
     def _arrange_ring(self) -> None:
         self._ring = Ring([self._me.node, *self._addresses])
         before, self._peers = self._peers, self._ring.find_peers(self._me.node)
+        if not before:
+            self._has_peers_since = self._looked if self._peers else inf
         for node in self._peers - before:  # it owed us no heartbeats until now
             if found := self._heard.get(node):
                 self._heard[node] = replace(found, expected_since=self._looked)
@@ -182,7 +185,8 @@ class Hearing:
         Any packet ends that, or two members that had both been deaf would stay so.
         """
         gaps = (self._count_since(found, found.at) for node, found in self._heard.items() if node in self._peers)
-        if (deaf_s := min(gaps, default=0.0)) >= SUSPECT_S:
+        never_heard_s = self._looked - max(self._has_peers_since, self._listening_since) if self._peers else 0.0
+        if (deaf_s := min(gaps, default=never_heard_s)) >= SUSPECT_S:
             return {self._me.node: round(deaf_s, 2)}
         silent = self._measure_peers()
         missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}

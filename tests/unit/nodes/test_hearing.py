@@ -125,6 +125,18 @@ def test_the_heartbeats_of_a_deaf_member_are_no_sign_that_it_is_back():
     assert (hearing.silent_s("n2"), hearing.last_heard("n2", "n2-id"), hearing.lived_at("n2")) == (3.0, 2.0, 2.0)
 
 
+def test_a_member_that_starts_behind_a_one_way_cut_calls_itself_deaf():
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    hearing.listened(1.0)
+    hearing.introduce([("n2", "there:1")])
+    hearing.listened(1.5)
+    assert hearing.next_beat().silent == {}
+    hearing.listened(2.0)
+    assert hearing.next_beat().silent == {"n1": 1.0}
+    hearing.note(beat("n2"), 2.0)
+    assert hearing.next_beat().silent == {}
+
+
 def test_a_member_that_hears_only_a_deaf_one_does_not_call_itself_deaf():
     hearing = listening(5.0)
     hearing.note(beat("n2"), 2.0)
