@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 import yaml
-from fixtures.back_end import IS_REAL
 from fixtures.long import long_but
 from fixtures.mariadb_cluster import SetCluster, quiet_display, running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
+from hamgr_sandbox.campaign.tails import delay_recovery
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.examples import REPLICATED, read_example
@@ -24,15 +24,10 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 @pytest.fixture(scope="module")
 def slow_pair(tmp_path_factory):
     """A pair whose servers take 25 s to start after a crash."""
-    if IS_REAL:
-        pytest.skip("it names the entry point of the stand-in's image")
     directory = tmp_path_factory.mktemp("pair")
     objects = list(yaml.safe_load_all(read_example(REPLICATED.objects)))
     (workload,) = (each for each in objects if each["kind"] == "StatefulSet")
-    (server,) = workload["spec"]["template"]["spec"]["containers"]
-    wait = "if [ -e /var/lib/mysql/ibtmp1 ]; then sleep 25; fi"
-    server["command"] = ["sh", "-c", f'{wait}; exec /bin/sh /usr/local/bin/mariadb-entrypoint mariadbd "$@"', "--"]
-    workload["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = 5
+    delay_recovery(workload, 25)
     (directory / "objects.yaml").write_text(yaml.safe_dump_all(objects))
     with running(
         SetCluster(directory / "sandbox", replace(REPLICATED, objects=str(directory / "objects.yaml")))

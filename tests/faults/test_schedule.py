@@ -20,6 +20,7 @@ from hamgr_sandbox.campaign.schedule import (
     self_fencing,
 )
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
+from hamgr_sandbox.campaign.tails import draw_with_tail
 from hamgr_sandbox.campaign.zone_losses import draw_with_zone_loss
 
 SEEDS = range(1, 501)
@@ -42,7 +43,12 @@ def test_a_seed_always_gives_the_same_schedule() -> None:
 
 def test_all_kinds_come_up_and_are_complete() -> None:
     faults = [fault for seed in SEEDS for fault in draw(seed).faults]
-    assert {fault.kind for fault in faults} == set(Kind) - {Kind.SWITCHOVER, Kind.RESEEDED, Kind.DETACH_VERY_SLOW}
+    assert {fault.kind for fault in faults} == set(Kind) - {
+        Kind.SWITCHOVER,
+        Kind.RESEEDED,
+        Kind.LOG_DAMAGED,
+        Kind.DETACH_VERY_SLOW,
+    }
     assert {fault.where for fault in faults} == {"", ACTIVE, LEADER, STANDBY, *NODES}
     for fault in faults:
         assert (fault.kind is Kind.PARTITIONED) == bool(fault.peer) == bool(fault.direction)
@@ -104,8 +110,11 @@ def test_a_set_is_struck_by_what_it_has_and_its_replica_often_falls_silent_befor
     schedules = [for_a_set(seed) for seed in SEEDS]
     struck = {fault.kind for each in schedules for fault in each.faults}
     missing = {Kind.MOVE, Kind.RENAMED, Kind.NAMESPACE_CHANGED, Kind.CLAIM_CHANGED, Kind.FOREIGN_POD}
-    assert struck == set(Kind) - missing - {Kind.DETACH_VERY_SLOW}
-    assert {fault.kind for seed in SEEDS for fault in draw_with_slow_detach(seed).faults} == set(Kind) - missing
+    assert struck == set(Kind) - missing - {Kind.DETACH_VERY_SLOW, Kind.LOG_DAMAGED}
+    assert {fault.kind for seed in SEEDS for fault in draw_with_tail(seed).faults} == struck | {Kind.LOG_DAMAGED}
+    assert {fault.kind for seed in SEEDS for fault in draw_with_slow_detach(seed).faults} == struck | {
+        Kind.DETACH_VERY_SLOW
+    }
     silent = [each for each in schedules if each.faults and each.faults[0].where == STANDBY and each.faults[0].lasts_s]
     assert len(silent) > len(SEEDS) / 5
     assert all(list(each.faults) == sorted(each.faults, key=lambda fault: fault.at_s) for each in schedules)

@@ -70,6 +70,7 @@ class Results:
             "stuck": rules[STUCK],
             "fences": sum(len(row.fences) for row in self.rows),
             "early_promotions": sum(row.early_promotions for row in self.rows),
+            "tails": sum(row.tails for row in self.rows),
             "late_requests": sum(len(row.late) for row in self.rows),
             "acknowledged": sum(row.acknowledged for row in self.rows),
             "broken_rules": dict(rules),

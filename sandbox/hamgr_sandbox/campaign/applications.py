@@ -22,6 +22,7 @@ from hamgr_sandbox.campaign.client import ACCOUNT, TABLE, sql_connection
 from hamgr_sandbox.campaign.harness import Application, Harness, Shape, Verdict
 from hamgr_sandbox.campaign.schedule import Schedule, draw, for_a_set
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
+from hamgr_sandbox.campaign.tails import delay_recovery, draw_with_tail
 from hamgr_sandbox.campaign.zone_losses import ZONES, draw_with_zone_loss
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.disks import DRIVER
@@ -82,11 +83,15 @@ _KV = """resources:
 """
 
 
+def find_mount(sandbox: Sandbox, node: str, claim: str) -> Path:
+    """Return the claim's directory on the node that has its disk mounted. Raises SandboxError."""
+    folder = hashlib.sha256(sandbox.storage.handle(claim).encode()).hexdigest()
+    return sandbox.host(node).kubelet_directory() / "plugins/kubernetes.io/csi" / DRIVER / folder / "globalmount"
+
+
 def kv_log(sandbox: Sandbox, node: str, claim: str) -> Path:
     """The log of a key-value application, as the node sees it that has its disk mounted. Raises SandboxError."""
-    folder = hashlib.sha256(sandbox.storage.handle(claim).encode()).hexdigest()
-    kubelet = sandbox.host(node).kubelet_directory()
-    return kubelet / "plugins/kubernetes.io/csi" / DRIVER / folder / "globalmount" / kvapp.LOG_NAME
+    return find_mount(sandbox, node, claim) / kvapp.LOG_NAME
 
 
 class KeyValue:
@@ -313,6 +318,22 @@ class ZonedPair(ReplicatedPair):
         return draw_with_zone_loss(seed)
 
 
+class DiskPair(ReplicatedPair):
+    """A busy pair with the default `failover`, whose crash recovery is slow enough for the log server to be used."""
+
+    def __init__(self) -> None:
+        super().__init__(busy=True, failover="disk")
+
+    def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
+        for collection, obj in super().objects():
+            if obj["kind"] == "StatefulSet":
+                delay_recovery(obj, 6)
+            yield collection, obj
+
+    def schedule(self, seed: int) -> Schedule:
+        return draw_with_tail(seed)
+
+
 def judged(rows: Iterable[tuple[Any, ...]], acknowledged: Iterable[kvapp.Acknowledged]) -> kvapp.Audit:
     """What clients were promised against the rows (id, name, value, server) that are there."""
     found = {row[0]: kvapp.Record(row[0], f"server {row[3]}", "", "set", row[1], row[2]) for row in rows}
@@ -342,7 +363,7 @@ APPLICATIONS: Mapping[str, Callable[[], Application]] = {
     "replicated-three": partial(ReplicatedPair, 3),
     "cloud-pair": partial(ReplicatedPair, 2, cloud=True),
     "busy-pair": partial(ReplicatedPair, 2, cloud=True, busy=True),
-    "disk-pair": partial(ReplicatedPair, 2, busy=True, failover="disk"),
+    "disk-pair": DiskPair,
     "cloud-three": partial(ReplicatedPair, 3, cloud=True),
     "zoned-pair": ZonedPair,
 }

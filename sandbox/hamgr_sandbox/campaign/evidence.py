@@ -65,11 +65,13 @@ class EvidenceCollector:
         new = [kept for kept in past.read("fences/") if kept.key not in self._fences]
         return [_seen(past, read_record(kept.value), kept.create_revision) for kept in new]
 
+    def list_events(self) -> list[Event]:
+        return [Event.from_value(kept.value) for kept in self._harness.past.read("events/") if kept.key > self._events]
+
     def moments(self) -> list[Moment]:
         """What hamgr told of the application's instances since, in order of time."""
-        events = [kept for kept in self._harness.past.read("events/") if kept.key > self._events]
         fenced = self._fenced_nodes()
-        told = [moment for kept in events for moment in self._of_event(Event.from_value(kept.value), fenced)]
+        told = [moment for event in self.list_events() for moment in self._of_event(event, fenced)]
         looked = [moment for node in NODES for moment in self._of_log(self._news(node))]
         released = [moment for seen in self.fences() for moment in self._of_fence(seen.record)]
         return sorted([*released, *looked, *told], key=lambda moment: _seconds(moment.at))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import time
 from collections.abc import Callable
@@ -14,6 +15,7 @@ from operator import call
 
 from hamgr.api.requests import Confirm, Fence, Move, Reseed, Switchover
 from hamgr_sandbox import plane, processes
+from hamgr_sandbox.campaign.applications import find_mount
 from hamgr_sandbox.campaign.freezing import COUNTDOWN, FROZEN
 from hamgr_sandbox.campaign.harness import PODS, Harness
 from hamgr_sandbox.campaign.orders import ORDERS, TROUBLE, Undo
@@ -225,6 +227,16 @@ def _spoil_disk(harness: Harness, _fault: Fault, _node: str) -> None:
     harness.sandbox.storage.turn_read_only(harness.application.claim(harness))
 
 
+def _damage_log(harness: Harness, _fault: Fault, node: str) -> None:
+    logs = find_mount(harness.sandbox, node, harness.application.claim(harness)).glob("mysql-bin.*[0-9]")
+    if (last := max(logs, default=None)) is None:
+        raise SandboxError(f"{node} has no binary log")
+    with last.open("r+b", buffering=0) as file:
+        file.seek(last.stat().st_size // 2)
+        file.write(b"damage")
+        os.fsync(file.fileno())
+
+
 def _fence_node(harness: Harness, _fault: Fault, node: str) -> None:
     harness.ask(Fence(node), timeout_s=2.0)
 
@@ -297,5 +309,6 @@ _STRIKES: dict[Kind, Callable[[Harness, Fault, str], Undo | None]] = {
     Kind.NODES_RELEASED: _release_nodes,
     Kind.SWITCHOVER: _switch_over,
     Kind.RESEEDED: _reseed,
+    Kind.LOG_DAMAGED: _damage_log,
     **ORDERS,
 }

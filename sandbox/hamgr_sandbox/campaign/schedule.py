@@ -71,6 +71,7 @@ class Kind(StrEnum):
     # Of replicated sets alone.
     SWITCHOVER = "switchover"
     RESEEDED = "reseeded"  # the replica, from nothing
+    LOG_DAMAGED = "log-damaged"  # bytes in the middle of the primary's current binary log
 
 
 # How often each is drawn, relative to the others; and how long it lasts: seconds from, to.
@@ -252,7 +253,7 @@ class Fault:
     not at its time but in the middle of the first fence that is under way from then on. when_alone: it strikes once a
     master has acknowledged writes alone. request: which one is late, counted from 1.
     with_zone: it also hits the other nodes of that zone, `apart_s` after each other. must_survive: the schedule pauses
-    until clients are served again.
+    until clients are served again. mid_tail: it strikes while a lost primary's binary log is being served.
     """
 
     kind: Kind
@@ -267,10 +268,12 @@ class Fault:
     with_zone: bool = False
     apart_s: float = 0.0
     must_survive: bool = False
+    mid_tail: bool = False
 
     def __str__(self) -> str:
         words = [f"{self.at_s:.2f} s"]
         words += ["mid-fence"] if self.mid_fence else []
+        words += ["mid-tail"] if self.mid_tail else []
         words += ["when alone"] if self.when_alone else []
         words += [str(self.kind), self.where]
         words += [f"with its zone, {self.apart_s:.2f} s apart"] if self.with_zone else []
