@@ -7,16 +7,16 @@ import time
 from base64 import b64decode
 from collections.abc import Callable
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeVar
 
 import pymysql
 import yaml
-from cloud_plan import ETCD, LARGE_SYSTEMS, STORAGE_S, Setup
+from cloud_plan import ETCD, LARGE_PAIRS, LARGE_SYSTEMS, STORAGE_S, Setup
 from cloud_pool import PoolWriter
 from hamgr_sandbox.busy import LARGE_OPTIONS
-from hamgr_sandbox.chart import NAMESPACE, apply_objects, install_chart, run_plugin
+from hamgr_sandbox.chart import CHECKOUT, NAMESPACE, apply_objects, install_chart, run_plugin
 from hamgr_sandbox.chart_etcd import ChartEtcd
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
@@ -46,13 +46,14 @@ from hamgr.kube.objects import (
     name_of,
 )
 from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.volumes import claims_of
 from hamgr.kubestore.rows import unpack
 from hamgr.kubestore.store import FIELD, name_secret
 from hamgr.store.eventlog import EVENTS
 
 PATIENCE_S = 240.0
 _POLL_S = 0.5
-_RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"}
+_RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"} | {name: f"{name}-set" for name in LARGE_PAIRS}
 _RESETTERS = "app.kubernetes.io/component=resetter"
 _BASELINES = ("taint", "plain")
 
@@ -71,6 +72,8 @@ def make_deployment(system: str) -> list[Obj]:
         selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": list(LARGE_SYSTEMS)}]}
         wish = {"weight": 100, "podAffinityTerm": {"topologyKey": "kubernetes.io/hostname", "labelSelector": selector}}
         pod["affinity"] = {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [wish]}}
+    if system in LARGE_PAIRS:
+        pod["containers"][0]["args"] = list(LARGE_OPTIONS)
     if system in _BASELINES:  # they start on one node, and share its crash
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]}
         preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]}
@@ -119,16 +122,20 @@ class CloudCluster(DemoCluster):
     def etcd(self) -> ChartEtcd:
         return ChartEtcd(self.sandbox)
 
-    def up(self, say: Callable[[str], None]) -> None:
+    def up(self, say: Callable[[str], None], image: str = "hamgr", source: Path = CHECKOUT) -> None:
         self.start_sandbox(say)
         self.limit_registry(None)
         if self.setup.profile != "light":
             apply_objects(self.sandbox, map(_make_decoy, self.sandbox.node_names))
         if self.setup.profile:
-            values = self._save_doctors_values() if self.setup.follows_readme else self._list_values()
-            install_chart(self.sandbox, *values)
-            wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
+            self.install(f"--set=image.repository={image}", source=source)
             say("hamgr is installed")
+
+    def install(self, *arguments: str, source: Path = CHECKOUT) -> None:
+        """Install or upgrade hamgr. arguments: for Helm. source: the tree whose chart is used."""
+        values = self._save_doctors_values() if self.setup.follows_readme else self._list_values()
+        install_chart(self.sandbox, *values, *arguments, source=source)
+        wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
 
     def _list_values(self) -> list[str]:
         values = [f"--set=etcd.size=1Gi,profile={self.setup.profile}"]
@@ -196,6 +203,10 @@ class CloudCluster(DemoCluster):
         if "adopted" in new:
             wait_for(lambda: self.find_host("adopted"), "the database to start")
             run_plugin(self.sandbox, "adopt", "deployment/adopted", "--yes")
+        for system in new.intersection(LARGE_PAIRS):
+            wait_for(partial(self.find_host, system), "the database to start")
+            failover = f"--failover={LARGE_PAIRS[system]}"
+            run_plugin(self.sandbox, "replicate", f"deployment/{system}", failover, "--same-zone", "--yes")
 
     def replace_node(self, node: str) -> str:
         """Return the new node. The pods of the old one are deleted at once, as Kubernetes would within a minute."""
@@ -204,11 +215,15 @@ class CloudCluster(DemoCluster):
         return self.sandbox.add_node()
 
     def find_server(self, system: str) -> Obj | None:
-        pods = self.pods(REPLICATED.selector if system == "pair" else f"app={system}")
+        selector = f"app={system},{LABEL_ROLE}={ROLE_ACTIVE}" if system in LARGE_PAIRS else f"app={system}"
+        pods = self.pods(REPLICATED.selector if system == "pair" else selector)
         return next((pod for pod in pods if is_ready(pod) and not is_terminating(pod)), None)
 
     def find_host(self, system: str) -> str:
         return node_of(pod) if (pod := self.find_server(system)) else ""
+
+    def list_claims(self, system: str) -> set[str]:
+        return {claim for pod in self.pods(f"app={system}") for claim in claims_of(pod)}
 
     def find_attacher(self) -> str:
         pods = self.sandbox.request("get", POD.collection("kube-system"), labelSelector="app=attacher")["items"]

@@ -8,10 +8,12 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 from cloud_cluster import CloudCluster, wait_for
+from cloud_plan import LARGE_PAIRS
 from hamgr_sandbox import busy
 from hamgr_sandbox.throttle import throttling
 
-_UPDATES_PER_S = 32
+_CLIENTS, _UPDATES_PER_S = 4, 32
+_SATURATING_CLIENTS = 16  # of a pair, whose replica has to keep up with them
 _BUSY_S = 20.0
 
 
@@ -24,9 +26,12 @@ def keeping_busy(cluster: CloudCluster, systems: Sequence[str]) -> Iterator[None
         if not busy.run_sql(connect, "SHOW SCHEMAS LIKE 'busy'"):
             busy.fill_table(connect, busy.LARGE_ROWS)
         busy.warm_up(connect, busy.LARGE_ROWS)
+    wait_for(cluster.quiet, "a replica to have the table")
+    claims = [claim for system in systems for claim in cluster.list_claims(system)]
     with ExitStack() as stack:
-        stack.enter_context(throttling(cluster.sandbox, *(f"{system}-data" for system in systems)))
-        for connect in connectors:
-            stack.enter_context(busy.Updaters(connect, busy.LARGE_ROWS, rate=_UPDATES_PER_S))
+        stack.enter_context(throttling(cluster.sandbox, *claims))
+        for system, connect in zip(systems, connectors, strict=True):
+            clients, rate = (_SATURATING_CLIENTS, None) if system in LARGE_PAIRS else (_CLIENTS, _UPDATES_PER_S)
+            stack.enter_context(busy.Updaters(connect, busy.LARGE_ROWS, clients=clients, rate=rate))
         time.sleep(_BUSY_S)
         yield

@@ -12,6 +12,8 @@ LARGE_SYSTEMS = {
     "large-tuned": ("--innodb-max-dirty-pages-pct=10", "--innodb-buffer-pool-load-at-startup=OFF"),
 }
 """The busy databases on slow disks, with their further options."""
+LARGE_PAIRS = {"large-pair": "disk", "large-pair-replica": "replica"}
+"""The large database after `replicate`, with each value of `failover`."""
 MODES = ("pair", "adopted", "protected")
 
 
@@ -60,6 +62,8 @@ CASES = {
     "plain": Case("Small, without hamgr", PLAIN, "plain", stays_down=True, most_faults=1),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "pair": Case("Replicated pair", ETCD, "pair"),
+    "large-pair": Case("Large and saturated, as a pair", ETCD, "large-pair", versus="large", most_faults=2),
+    "large-pair-replica": Case("The same, with failover: replica", ETCD, "large-pair-replica", "pair", most_faults=2),
     "adopted": Case("Adopted", ETCD, "adopted"),
     "etcd": Case("Protected, etcd profile", ETCD, versus="protected"),
     "no-wait": Case("Protected, fencing.wait: 0s", Setup("etcd", wait="0s"), versus="etcd"),

@@ -25,7 +25,7 @@ from typing import Any
 
 from cloud_cluster import PATIENCE_S, CloudCluster, wait_for
 from cloud_large import keeping_busy
-from cloud_plan import CASES, CHARTED, LARGE_SYSTEMS, REGISTRY_MBITS, Case, plan_faults
+from cloud_plan import CASES, CHARTED, LARGE_PAIRS, LARGE_SYSTEMS, REGISTRY_MBITS, Case, plan_faults
 from cloud_report import Run, draw_chart, list_report_lines, save_bars, summarize_cases
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
@@ -125,7 +125,7 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
     with ExitStack() as stack:
         if case.needs_new_node:
             _leave_only_a_new_node(cluster, case.system, stack)
-        if case.system in LARGE_SYSTEMS:
+        if case.system in (*LARGE_SYSTEMS, *LARGE_PAIRS):
             stack.enter_context(keeping_busy(cluster, [client.system for client in clients]))
         for client in clients:
             client.writer.start()
@@ -153,7 +153,8 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterat
     for name, client in zip(names, clients, strict=True):
         rows, has_recovered = client.writer.acknowledged(), client.has_written(lost)
         outage = longest_outage(rows, lost, rows[-1].at if has_recovered else ended, client.writer.interval_s)
-        start_s = cluster.measure_start_s(client.system) if has_recovered and client.system != "pair" else None
+        is_new_server = has_recovered and client.system not in ("pair", *LARGE_PAIRS)
+        start_s = cluster.measure_start_s(client.system) if is_new_server else None
         yield Run(name, round(outage.seconds, 2), start_s, has_recovered, client.audit(), len(rows), load, steps)
 
 
@@ -192,9 +193,7 @@ def main() -> int:
     parser.add_argument("--chart", type=Path, default=Path("docs/images/failover.svg"))
     parser.add_argument("--resume", action="store_true", help="keep the saved runs, and add the missing ones")
     parser.add_argument("--report", action="store_true", help="only report the saved runs")
-    parser.add_argument("--jobs", type=int, help="ignored: the cases take turns")
     options = parser.parse_args()
-    options.cases = ["adopted" if each == "single" else each for each in options.cases]  # its name in 0.2
     if unknown := set(options.cases) - CASES.keys():
         parser.error(f"unknown case {unknown.pop()!r}: choose from {', '.join(CASES)}")
     if options.runs < 1:
