@@ -8,7 +8,7 @@ from dataclasses import replace
 from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage
-from hamgr.api.promotion_verdict import Numbered, judge_promotions
+from hamgr.api.promotion_verdict import Judgment, Numbered, judge_promotions
 from hamgr.api.status import FenceStatus, some_of
 from hamgr.api.story import Story, interrupts, list_names, read_decision, read_time
 
@@ -95,13 +95,13 @@ def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence
     if down := sorted(stateful.intersection(_list_still_down(outages))):
         return f"Not confirmed yet: the outage of {some_of(down)} has not ended.", False
 
-    of_sets, is_certain = _data_of_sets(story, sets, outages, readings)
+    of_sets, is_excluded, caveat = _data_of_sets(story, sets, outages, readings)
     for fence in proved.values():
-        if fence.level == "manual" and is_certain:  # a person's word is no proof
+        if fence.level == "manual" and is_excluded:  # a person's word is no proof
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
-            return f"{text}, no {_NO_LOSS}.", False
+            return f"{text}, no {_NO_LOSS}.{caveat}", False
     if sets:
-        return of_sets, is_certain
+        return of_sets + caveat, is_excluded and not caveat
     return f"No {_NO_LOSS}: {_name_proof(story, bool(fences), list(proved))}.", True
 
 
@@ -170,15 +170,13 @@ def _doubt_workloads(story: Story, outages: Sequence[Outage]) -> str:
     return ""
 
 
-def _data_of_sets(
-    story: Story, sets: set[str], outages: Sequence[Outage], readings: Sequence[Numbered]
-) -> tuple[str, bool]:
+def _data_of_sets(story: Story, sets: set[str], outages: Sequence[Outage], readings: Sequence[Numbered]) -> Judgment:
     """Return the verdict for interrupted primaries, from the agents' reports of the promotions."""
     if down := [name for name in _list_still_down(outages) if name in sets]:
-        return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
+        return Judgment(f"Not known yet: no instance of {' and '.join(down)} is promoted.", is_excluded=False)
     promotions = [promotion for whole in sorted(sets) for promotion in _find_promotions(story, whole)]
     if not promotions:
-        return f"No {_NO_LOSS}: no other instance was promoted.", True
+        return Judgment(f"No {_NO_LOSS}: no other instance was promoted.", is_excluded=True)
     return judge_promotions(promotions, readings)
 
 

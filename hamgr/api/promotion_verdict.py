@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import IntEnum
+from typing import NamedTuple
 
 from hamgr.api.events import Event
 
@@ -26,17 +27,27 @@ _HEADLINES = {
     _Loss.POSSIBLE: "Acknowledged writes may be missing",
 }
 
-_UNSEEN = " This covers the binary log. hamgr cannot vouch for writes that bypassed it, as with sql_log_bin=0."
+_LOGGED_ONLY = "No acknowledged write in the binary log was lost"
+_UNSEEN = " hamgr cannot vouch for writes that bypassed the binary log, as with sql_log_bin=0."
 
 
-def judge_promotions(promotions: Sequence[Numbered], readings: Sequence[Numbered]) -> tuple[str, bool]:
-    """Return the verdict, and whether it excludes a loss. readings: all events `old_primary_read`, oldest first."""
+class Judgment(NamedTuple):
+    """is_excluded: no write that hamgr can see was lost. caveat: a sentence about the others, if they are at risk."""
+
+    text: str
+    is_excluded: bool
+    caveat: str = ""
+
+
+def judge_promotions(promotions: Sequence[Numbered], readings: Sequence[Numbered]) -> Judgment:
+    """readings: all events `old_primary_read`, oldest first."""
     judged = [_judge(promotion, [each for at, each in readings if at > number]) for number, promotion in promotions]
     worst = max(loss for loss, _ in judged)
-    reasons = [reason for loss, reason in judged if loss is worst or loss is not _Loss.EXCLUDED]
+    reasons = "; ".join(reason for loss, reason in judged if loss is worst or loss is not _Loss.EXCLUDED)
     changes_server = any(each.data.get("failover") or each.reason.startswith("promoted ") for _, each in promotions)
-    scope = _UNSEEN if changes_server and worst is _Loss.EXCLUDED else ""
-    return f"{_HEADLINES[worst]}: {'; '.join(reasons)}.{scope}", worst is _Loss.EXCLUDED
+    if changes_server and worst is _Loss.EXCLUDED:
+        return Judgment(f"{_LOGGED_ONLY}: {reasons}.", is_excluded=True, caveat=_UNSEEN)
+    return Judgment(f"{_HEADLINES[worst]}: {reasons}.", worst is _Loss.EXCLUDED)
 
 
 def _judge(promotion: Event, readings: Sequence[Event]) -> tuple[_Loss, str]:

@@ -302,8 +302,8 @@ def test_a_promoted_instance_is_replaced_by_another(more, data):
         (("db:0@4", 0), "Not confirmed yet"),
         (
             ("db:0@2", 0),
-            "No acknowledged write was lost: the disk of db:0 had no transaction that db:1 lacks. "
-            "This covers the binary log. hamgr cannot vouch for writes that bypassed it, as with sql_log_bin=0.",
+            "No acknowledged write in the binary log was lost: the disk of db:0 had no transaction that db:1 lacks. "
+            "hamgr cannot vouch for writes that bypassed the binary log, as with sql_log_bin=0.",
         ),
         (("db:0@2", 90), "A loss cannot be excluded: 90 transactions of db:0 did not reach db:1."),
     ],
@@ -318,7 +318,7 @@ def test_only_the_old_disk_excludes_a_loss_and_the_first_promotion_does_not_coun
         )
     (one,) = incidents(log.events, [fence(11)])
     assert one.data.startswith(data)
-    assert one.data_certain == (reading == ("db:0@2", 0))
+    assert not one.data_certain
     assert ("`e`" in one.data) == (reading == ("db:0@2", 90))
 
 
