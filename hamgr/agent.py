@@ -1,4 +1,4 @@
-"""The public API for authors of resource agents. docs/develop/contributing.md has an example."""
+"""The public API for authors of resource agents. docs/reference/agents.md has an example."""
 
 from hamgr.cib.model import Footprint
 from hamgr.cib.ocf import Ocf

@@ -29,9 +29,7 @@ An agent answers with OCF's exit codes: 0 done or running, 7 not running, 1 fail
 
 The agent `dummy` only simulates a resource, for tests; `hamgr agents dummy` describes it.
 
-A package of your own can bring agents: subclass `hamgr.agent.Agent` and name it under the entry point group
-`hamgr.agents` ([contributing.md](../develop/contributing.md#an-agent)). One whose instances have roles is at the
-[end of this page](#an-agent-with-roles).
+You can also write [an agent of your own](#an-agent-of-your-own), and [one with roles](#an-agent-with-roles).
 """
 
 _BY_HAND = "<!-- What follows is written by hand. -->"

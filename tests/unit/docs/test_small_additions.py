@@ -13,24 +13,24 @@ import pytest
 from fixtures.contributing import applied, patches
 
 TREE = Path(__file__).parents[3]
+AGENTS = TREE / "docs/reference/agents.md"
 
 
 @pytest.fixture(scope="module")
 def patched(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A copy of the source with all patches; its entry points as if it were installed."""
+    """A copy of the source with all patches, and the example agent as if it were installed."""
     copy = tmp_path_factory.mktemp("patched")
     for name in ("hamgr", "agents"):
         shutil.copytree(TREE / name, copy / name, ignore=shutil.ignore_patterns("__pycache__"))
-    shutil.copy(TREE / "pyproject.toml", copy)
     for name, hunks in patches().items():
         path = copy / name
         path.write_text(applied(path.read_text() if path.exists() else "", hunks))
-    (section,) = re.findall(
-        r'^\[project.entry-points."hamgr.agents"\]\n(.*?)\n\n', (copy / "pyproject.toml").read_text(), re.S | re.M
-    )
+    blocks = dict(re.findall(r"^```(python|toml)\n(.*?)^```", AGENTS.read_text(), re.S | re.M))
+    (copy / "node_label.py").write_text(blocks["python"])
+    entry_point = blocks["toml"].splitlines()[-1].replace('"', "")
     (copy / "patched-1.dist-info").mkdir()
     (copy / "patched-1.dist-info" / "METADATA").write_text("Metadata-Version: 2.1\nName: patched\nVersion: 1\n")
-    (copy / "patched-1.dist-info" / "entry_points.txt").write_text("[hamgr.agents]\n" + section.replace('"', "") + "\n")
+    (copy / "patched-1.dist-info" / "entry_points.txt").write_text(f"[hamgr.agents]\n{entry_point}\n")
     return copy
 
 
