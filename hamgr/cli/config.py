@@ -212,13 +212,20 @@ def restore(ctx: click.Context, /, only_print: bool, **how: Any) -> int:
 @order_options
 @click.pass_context
 def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: Any) -> int:
-    """Change single values of a resource in the current cluster file.
+    """Change a pair's servers, or single values of a resource in the cluster file. An empty value removes a key.
 
-    KEY is param.NAME, meta.NAME or op.TASK.PROPERTY, as in op.monitor.interval=5s; an empty value removes it. Comments
-    and layout of the file stay.
+    For a pair, KEY is image or server.OPTION, as in `set deployment/mariadb server.max_connections=500`. The command
+    changes the workload, restarts the servers one by one, and waits for that: up to 30 minutes, or the TIME of --wait.
+
+    For the cluster file, KEY is param.NAME, meta.NAME or op.TASK.PROPERTY, as in op.monitor.interval=5s. Comments and
+    layout of the file stay.
     """
+    from hamgr.cli.set_server import change_servers
     from hamgr.clusterfile.edit import NoPlace, set_value
+    from hamgr.resources.adoption.server_change import is_server_change
 
+    if any(map(is_server_change, changes)):
+        return change_servers(target(ctx), resource, changes, **how)
     store = open_store(target(ctx))
     try:
         before = _in_force(store)
@@ -228,7 +235,7 @@ def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: 
             name, equals, value = change.partition("=")
             kind, *rest = name.split(".", 2 if name.startswith("op.") else 1)
             if not equals or kind not in _KINDS or len(rest) != (2 if kind == "op" else 1):
-                wanted = "param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
+                wanted = "image=IMAGE, server.OPTION=VALUE, param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
                 raise click.UsageError(f"'{change}' is not one of {wanted}", ctx)
             try:
                 text = set_value(text, parts.whole if kind == "meta" else parts.server, [_KINDS[kind], *rest], value)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from dataclasses import asdict
 from typing import Any
 
@@ -9,7 +10,7 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Cleaned, Cleanup, Restart
-from hamgr.cli.carry_out import carry_out, order_options
+from hamgr.cli.carry_out import carry_out, carry_out_through, order_options
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.name_check import parts_of, published, require_node, require_resource
@@ -55,10 +56,17 @@ def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait
 def restart(ctx: click.Context, /, resource: str, anyway: bool, output: str, wait_s: float | None) -> int:
     """Stop a resource and start it again; what depends on it is restarted with it.
 
-    The instances of a replicated set are restarted one after the other, the promoted one last.
+    The instances of a replicated set are restarted one after the other, the promoted one last. --wait returns
+    when all have restarted and are in sync.
     """
     said = f"{resource} is being restarted: `hamgr status`"
-    return carry_out(ctx, Restart(resource, anyway), lambda _: said, output, wait_s)
+    with closing(open_store(target(ctx))) as store:
+        carry_out_through(store, Restart(resource, anyway), lambda _: said, output, None)
+        if wait_s is not None:
+            from hamgr.cli.rolling_restart import await_restart  # it imports the planner
+
+            await_restart(store, resource, wait_s)
+    return Exit.OK
 
 
 @click.group(invoke_without_command=True)

@@ -16,9 +16,12 @@ from hamgr.cli.handover import (
     report,
 )
 from hamgr.cli.leader_client import confirm
+from hamgr.cli.output import full_option
 from hamgr.cli.printed_steps import preview_patches, render_steps
+from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.use_disk import start_on_disk
 from hamgr.doctor.lenders import find_manager
+from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, name_of
 from hamgr.resources.adoption import unreplicating
 from hamgr.resources.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
 from hamgr.resources.adoption.steps import rehearse_phases
@@ -31,11 +34,16 @@ def _explain_mode(mode: str) -> str:
 
 
 def _describe(planned: unreplicating.Unreplication, workload: Workload) -> str:
+    reads = "".join(
+        f"Service {name_of(step.obj)} is deleted, so its clients need the writers' Service.\n"
+        for step in planned.read_service_removal
+    )
     return (
         f"{workload} will run on claim {planned.kept}, {_explain_mode(planned.pairing.mode)}. "
         f"Claim {planned.other} stays until you delete it.\n"
-        f"The server gets the argument {HIDE_SAVED}, so that dumps leave out that directory.\n"
+        f"{reads}The server gets the argument {HIDE_SAVED}, so that dumps leave out that directory.\n"
         "Its own configuration applies again, also for the event scheduler and for durability.\n"
+        f"Undo the pair's edits in your manifest: `replicas: 0`, and `{LABEL_ROLE}: {ROLE_ACTIVE}` in the selector.\n"
         "Expected downtime: one restart, after a switchover if the other instance is the primary.\n"
     )
 
@@ -59,10 +67,20 @@ def _summarize(planned: unreplicating.Unreplication, workload: Workload) -> Iter
 @click.command()
 @click.argument("workload", metavar="KIND/NAME")
 @click.option("--keep", type=click.IntRange(0, 1), default=0, show_default=True, help="The instance whose disk stays.")
+@full_option()
 @handover_options
 @click.pass_context
 def unreplicate(
-    ctx: click.Context, /, *, workload: str, keep: int, namespace: str, yes: bool, dry_run: bool, timeout: float
+    ctx: click.Context,
+    /,
+    *,
+    workload: str,
+    keep: int,
+    full: bool,
+    namespace: str,
+    yes: bool,
+    dry_run: bool,
+    timeout: float,
 ) -> int:
     """Turn a pair back into the single database that it was. It restarts once; run it again to resume.
 
@@ -86,8 +104,10 @@ def unreplicate(
             if dry_run:
                 return Exit.OK
             raise AdoptionError(f"{tool} manages {found} and would undo a change: commit the above instead")
-        changes = difference(planned.before.text, planned.after.text, "cluster file", "without the pair")
-        click.echo(f"{changes}\n\n{preview_patches(planned.list_phases())}\n\n{_describe(planned, found)}")
+        if not wants_short_form(None, full=full):
+            changes = difference(planned.before.text, planned.after.text, "cluster file", "without the pair")
+            click.echo(f"{changes}\n\n{preview_patches(planned.list_phases())}\n")
+        click.echo(fitted(_describe(planned, found)))
         confirm(f"Unreplicate {found}?", yes)
         planned.run()
         report("\n".join(_summarize(planned, found)))

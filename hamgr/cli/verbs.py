@@ -25,7 +25,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "relay": ("hamgr.cli.relay", "relay", "Join stdin and stdout to etcd, for `kubectl hamgr`."),
     "apply": ("hamgr.cli.apply", "apply", "Apply a cluster file."),
     "config": ("hamgr.cli.config", "config", "Show, compare, edit and roll back the cluster file."),
-    "set": ("hamgr.cli.config", "set_", "Change one value of a resource in the cluster file."),
+    "set": ("hamgr.cli.config", "set_", "Change a pair's image or settings, or a value of a resource."),
     "verify": ("hamgr.cli.apply", "verify", "Check a cluster file without changing anything."),
     "import": ("hamgr.cli.import_", "import_", "Turn a Pacemaker configuration into a cluster file."),
     "alert": ("hamgr.cli.alert", "alert", "Send a test message to Slack, WeCom and other alerts."),

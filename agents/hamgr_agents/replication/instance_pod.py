@@ -96,6 +96,7 @@ class Server:
     tls: str = ""
     copy_tls: str = ""  # the Secret with `COPY_PEM`, which only the scripts use, and only without `tls`
     trusts_creators: bool = True
+    log_days: int = 0  # the expiry of its binary logs, unless its configuration has one
 
 
 def with_instance(template: Mapping[str, Any], instance: Instance, server: Server) -> Obj:
@@ -135,7 +136,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             *(main.get("env") or []),  # which the options may name
             *variables,
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
-            {"name": "HAMGR_AT_START", "value": at_start(server.replica.user)},
+            {"name": "HAMGR_AT_START", "value": at_start(server.replica.user, server.log_days)},
             {"name": EXPORT, "value": _script("export.sh").rstrip()},
             {"name": "HAMGR_VERSIONS", "value": RANGES},
             {"name": "HAMGR_SUPPORTED", "value": SUPPORTED},

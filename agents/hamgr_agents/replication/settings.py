@@ -57,15 +57,19 @@ def replica_account(*identity: str) -> str:
     return f"{ACCOUNTS}{hashlib.sha256('/'.join(identity).encode()).hexdigest()[:8]}"
 
 
-def at_start(account: str) -> str:
+def at_start(account: str, log_days: int = 0) -> str:
     """The init file of a set whose replicas log in by this account. A disk that was made of another set's has that
-    one's as well, which is dropped. While an image fills a new data directory there is no table of accounts."""
+    one's as well, which is dropped. While an image fills a new data directory there is no table of accounts.
+
+    log_days: the expiry of the binary logs. It is no argument, because the server's own configuration must win."""
     own = account if re.fullmatch(_OF_A_SET, account) else ""
     others = f"SELECT user, host FROM mysql.global_priv WHERE user REGEXP '^{_OF_A_SET}$' AND user <> '{own}'"
     drop = "EXECUTE IMMEDIATE CONCAT('DROP USER ', QUOTE(other.user), '@', QUOTE(other.host))"
     loop = f"DECLARE EXIT HANDLER FOR 1049, 1146 BEGIN END; FOR other IN ({others}) DO {drop}; END FOR;"
     session = "SET SESSION sql_log_bin = 0, SESSION sql_mode = '';"
-    return f"{_SETTINGS}\n{SET_GUARD};\n{session}\nBEGIN NOT ATOMIC {loop} END;"
+    seconds = "@@binlog_expire_logs_seconds"
+    expiry = f"SET GLOBAL binlog_expire_logs_seconds = IF({seconds}, {seconds}, {log_days * 86400});\n" * (log_days > 0)
+    return f"{_SETTINGS}\n{SET_GUARD};\n{expiry}{session}\nBEGIN NOT ATOMIC {loop} END;"
 
 
 DURABLE = (

@@ -82,6 +82,11 @@ SET_PARAMETERS = (
         "log_bin", "Base name of the binary log. For existing data, keep the name already in use.", default="mysql-bin"
     ),
     Parameter(
+        "binlog_days",
+        "Days after which binary logs expire, if the server's own configuration sets no expiry",
+        type="integer",
+    ),
+    Parameter(
         "trust_function_creators",
         "Accounts without SUPER may create triggers and functions, as on a server without a binary log",
         type="boolean",

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 
 from hamgr.api.status import some_of
+from hamgr.resources.executor.sets import FORCED_SETTINGS, SCHEDULER_STAYS_OFF
 from hamgr_agents.replication.settings import FILTERS, UNSYNCED, server_settings
 from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.sql import Session
@@ -19,6 +20,7 @@ _SET_AFTER_START: dict[str, int | str] = {
     **{f"replicate_{name}": "" for name in (*FILTERS, "rewrite_db")},
 }
 _KEY_FILES = ("ssl_cert", "ssl_key", "ssl_ca", "file_key_management_filename")
+_NEW_LOG_DAYS = "10"  # nobody relies on a log that the server did not have, and it must not fill the disk
 _SWITCHES = {"ON": "1", "OFF": "0"}
 
 
@@ -32,6 +34,7 @@ def derive_parameters(variables: Variables) -> dict[str, str]:
     trusts = not has_log or variables["log_bin_trust_function_creators"] == "ON"  # it applies only with a binary log
     found = {"events": variables["event_scheduler"] == "ON", "trust_function_creators": trusts}
     log = {"log_bin": PurePosixPath(variables["log_bin_basename"]).name} if has_log else {}
+    log |= {} if has_log or int(variables["binlog_expire_logs_seconds"]) else {"binlog_days": _NEW_LOG_DAYS}
     return {name: str(value).lower() for name, value in found.items()} | log
 
 
@@ -62,8 +65,8 @@ def describe_changes(session: Session, variables: Variables, data: str, params: 
         if params.get(name, value) != value:
             yield f"the set's parameter {name} is {params[name]}: keep the server's behavior with `{name}: {value}`"
     if variables["event_scheduler"] != "ON" and params.get("events") == "false":
-        yield "its event scheduler is off, and stays off until you set the parameter `events: true`"
-    yield f"for durability and safe replication, a set changes {', '.join(_list_forced(variables, data, params))}"
+        yield f"{SCHEDULER_STAYS_OFF} until you set the parameter `events: true`"
+    yield f"{FORCED_SETTINGS} {', '.join(_list_forced(variables, data, params))}"
     origin = "SELECT LOWER(variable_name) FROM information_schema.system_variables WHERE global_value_origin = 'SQL'"
     if changed := sorted(name for (name,) in session.rows(origin) if name not in _KEPT_OR_REFUSED):
         yield f"the restart discards what SET GLOBAL has changed: {', '.join(changed)}"

@@ -131,6 +131,7 @@ class InstanceStart(SetAccess):
             port=port_of(ctx),
             copy_port=copy_port_of(ctx),
             log=ctx.text("log_bin"),
+            log_days=ctx.integer("binlog_days") or 0,
             threads=ctx.integer("replica_threads"),
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),

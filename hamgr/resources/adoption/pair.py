@@ -153,6 +153,11 @@ class Pair:
         causes = (f" ({each.text})" for each in found if each.code == "waits")
         return f"hamgr to start {first}{next(causes, '')}"
 
+    def find_unstarted(self, resource: str) -> str:
+        leaves = self.leader.read_status().leaves()
+        is_started = any(leaf.id == resource and leaf.nodes and not leaf.pending for leaf in leaves)
+        return "" if is_started else "the Service for reads to get a server"
+
     def find_uncopied(self) -> str:
         """Raises AdoptionError if the replica waits for an operator."""
         status = self.leader.read_status()

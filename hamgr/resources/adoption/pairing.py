@@ -32,6 +32,7 @@ from hamgr.kube.server_container import find_server_container
 from hamgr.kube.volumes import claims_of_set
 from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
+from hamgr.resources.adoption.read_service import list_read_resources
 from hamgr.resources.adoption.resources import choose_agent, find_application, make_resource_id
 from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
 
@@ -45,8 +46,8 @@ _NEVER_PRUNE = {  # a reverted commit must not delete what may be the only curre
     "kustomize.toolkit.fluxcd.io/prune": "disabled",
 }
 _LOGIN = ("user", "secret", "secret_key", "sql_port")
-_KEPT = ("events", "log_bin", "trust_function_creators", "container")
-_PARTS = r"-(set|server|data|db|writes(-\d+)?)"  # what follows the stem in the ids
+_KEPT = ("events", "log_bin", "trust_function_creators", "container", "binlog_days")
+_PARTS = r"-(set|server|data|db|(writes|reads)(-\d+)?)"  # what follows the stem in the ids
 _EVENTS = re.compile(r"--event[-_]scheduler(?:=(.*))?")
 _USUAL = {"trust_function_creators": "true", "log_bin": "mysql-bin", "sql_port": "3306"}
 _LOG_BIN = re.compile(r"--log[-_]bin=(?:.*/)?([^/.]+)")
@@ -205,7 +206,10 @@ class Pairing:
 
     def list_ids(self, file: ClusterFile, workload: Workload) -> set[str]:
         """Return the ids of the set and of its Services in a cluster file. Raises AdoptionError."""
-        ids = {part.id for top in file.to_cib().resources if self.has_part(top.id) for part in tree(top)}
+        # An earlier pair had no resource for reads, so one of that name may be another set's.
+        named = (top for top in file.to_cib().resources if not top.id.startswith(f"{self.stem}-reads"))
+        ids = {part.id for top in named if self.has_part(top.id) for part in tree(top)}
+        ids |= {each.id for each in list_read_resources(file, self.server)}
         if self.is_taken(file, workload):
             raise AdoptionError(
                 f"{workload} in namespace {workload.namespace} is not the set {self.clone} of the cluster file. To "
@@ -299,7 +303,7 @@ def guess_settings(workload: Workload) -> dict[str, str]:
 
 
 def _to_yaml(key: str, value: str) -> str | int:
-    if key == "sql_port" and value.isdigit():
+    if key in ("sql_port", "binlog_days") and value.isdigit():
         return int(value)
     return (
         value == "true"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -11,6 +11,7 @@ from hamgr.api.codes import look_up
 from hamgr.api.requests import Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, some_of
 from hamgr.cib.instances import number_of
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import values_of
 from hamgr.kube.claim_marks import LABEL_SET, MEMBER, UNKNOWN_PRIMARY, is_copied, mark_member, read_marks
 from hamgr.kube.errors import Forbidden
@@ -27,7 +28,7 @@ from hamgr.kube.objects import (
     name_of,
     uid_of,
 )
-from hamgr.kube.pods import has_ended, is_ready
+from hamgr.kube.pods import has_ended, is_ready, node_of
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
 from hamgr.kube.services import is_headless, selects
 from hamgr.kube.volumes import SELECTED_NODE
@@ -39,6 +40,12 @@ from hamgr.resources.adoption.own_account import add_keys, list_move_phases
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pair_pod import describe_companions, find_pod_obstacles
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PLAIN, PROTECTED, Pairing
+from hamgr.resources.adoption.read_service import (
+    add_read_resource,
+    choose_service_name,
+    list_read_resources,
+    make_read_service,
+)
 from hamgr.resources.adoption.resources import choose_agent, find_application, find_resources
 from hamgr.resources.adoption.second_disk import choose_node, is_confined
 from hamgr.resources.adoption.shared_steps import await_stop, remove_resources, require_no_maintenance, stop_own_pod
@@ -89,12 +96,35 @@ class Replication:
         self._services, self._unmarks = self._find_services(), handover.make_mark_patches(given_back=False)
         ids = set() if self.is_written else {each.id for each in find_resources(self.before.file, workload)}
         self._without, self._removal = remove_resources(leader, self.before, ids, f"stop {workload} for a pair")
-        self.after = self.before if self.is_written else self._add_set()
+        self.read_service, self.creates_read_service = self._plan_read_service()
+        self.after = self._add_reads(self.before) if self.is_written else self._add_set()
+        self.adds_reads = self.is_written and (self.creates_read_service or self.after.text != self.before.text)
         self.is_moving_over = wishes.own_account and self.is_written
         if self.is_moving_over:
-            self.after = add_keys(leader, self.before, pairing)
-        self.zone = ""
+            self.after = add_keys(leader, self.after, pairing)
+        self.zone = self.replica_node = ""
         self._objects = list(self._list_missing_objects(wishes))
+
+    @property
+    def write_services(self) -> list[str]:
+        """The names of those that follow the primary."""
+        plain = [each for each in self._services if not is_headless(each)]
+        return list(map(name_of, plain or self._services))
+
+    @property
+    def server_params(self) -> Mapping[str, str]:
+        """Those in the cluster file with the pair."""
+        server = find_application(self.after.file, self._workload)
+        return values_of(server) if server else {}
+
+    def find_primary_node(self) -> str:
+        """Return where the single database runs, or an empty string."""
+        return next((node_of(pod) for pod in self._workload.list_pods(self._kube) if is_ready(pod)), "")
+
+    def read_disk_size(self) -> str:
+        made = (each.obj for each in self._objects if each.kind is PVC)
+        claim = next(made, None) or self.pair.read_claims()[-1]
+        return str(claim["spec"]["resources"]["requests"]["storage"])
 
     def _refuse(self, why: str) -> AdoptionError:
         return AdoptionError(f"cannot replicate {self._workload}: {why}")
@@ -127,15 +157,34 @@ class Replication:
         return set()
 
     def _add_set(self) -> ClusterText:
-        plain = [each for each in self._services if not is_headless(each)]
-        names = list(map(name_of, plain or self._services))
         marked = next((each.params for each in self._marks.values() if each.params and each.copy), None)
         if marked and self._wanted_failover:
             marked = {**marked, "failover": self._wanted_failover}
         has_keys = not self.is_return or self.pair.find(SECRET, self.pairing.keys_name) is not None
         file, workload = self.before.file, self._workload
-        text = self.pairing.add_set(self._without.text, file, workload, names, marked, has_keys=has_keys)
-        return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")
+        text = self.pairing.add_set(self._without.text, file, workload, self.write_services, marked, has_keys=has_keys)
+        return self._add_reads(ClusterText(text, file))
+
+    def _add_reads(self, before: ClusterText) -> ClusterText:
+        pairing, text = self.pairing, before.text
+        if not list_read_resources(before.file, pairing.server):
+            text = add_read_resource(text, before.file, self._workload, pairing.stem, pairing.server, self.read_service)
+        return self._leader.check_file(text, f"the cluster file with {pairing.clone}")
+
+    def _plan_read_service(self) -> tuple[str, bool]:
+        """Return its name, and whether it is to be created. One that the user has added to the pair counts."""
+        services = self._kube.list(SERVICE.collection(self._workload.namespace)).items
+        listed = (holdings_of(each).service for each in list_read_resources(self.before.file, self.pairing.server))
+        name = next(listed, "") or choose_service_name(self._workload, self.pairing.stem, services)
+        return name, name not in map(name_of, services)
+
+    def _list_creations(self) -> list[Create]:
+        """The Service comes last, because its port is known only once the server was asked."""
+        if not self.creates_read_service:
+            return self._objects
+        stem, file = self.pairing.stem, self.after.file
+        service = make_read_service(self.read_service, file, self._workload, stem, self._services)
+        return [*self._objects, Create(SERVICE, service)]
 
     def _explain_stale_claim(self) -> str:
         if self._is_new:
@@ -204,7 +253,7 @@ class Replication:
     def _make_claim(self, wishes: Wishes) -> Obj:
         status, first = self._leader.read_status(), self._handover.read_claims()[0]
         members = self._list_usable_nodes(status)
-        node, self.zone = choose_node(
+        self.replica_node, self.zone = choose_node(
             self._kube, self._workload, first, members, wishes.zone, same_zone=wishes.same_zone
         )
         if fatal := next((zone for zone in status.zones if zone.stops_hamgr and not wishes.anyway), None):
@@ -212,7 +261,7 @@ class Replication:
                 f"the loss of zone {fatal.name} could stop the pair's writes, because {fatal.stops_hamgr}. Spread "
                 "etcd's members and hamgrd over three zones, or add --anyway"
             )
-        return self.pairing.make_claim(first, {SELECTED_NODE: node})
+        return self.pairing.make_claim(first, {SELECTED_NODE: self.replica_node})
 
     def check(self) -> None:
         """Refuse what would fail, whoever carries out the steps."""
@@ -232,14 +281,13 @@ class Replication:
     @property
     def failover(self) -> str:
         """The value of that parameter in the cluster file with the pair."""
-        server = find_application(self.after.file, self._workload)
-        return values_of(server).get("failover", "disk") if server else "disk"
+        return self.server_params.get("failover", "disk")
 
     def _require_same_failover(self) -> None:
         if self._wanted_failover not in (None, self.failover):
             raise self._refuse(
                 f"it is a pair with `failover: {self.failover}` already. To change that, run "
-                f"`hamgr set {self.pairing.server} param.failover={self._wanted_failover}`"
+                f"`hamgr set {self._workload.arguments} param.failover={self._wanted_failover}`"
             )
 
     def _require_movable_disk(self) -> None:
@@ -286,7 +334,7 @@ class Replication:
             guessed, warnings, self.pairing = self.after.text, [], replace(self.pairing, kept=kept)
             self.after = self._add_set()
             diagnosis = diagnosis if self.after.text == guessed else self._leader.diagnose(self.after.text)
-        self._refuse_obstacles(diagnosis, is_prepared=not (self._objects or self.pair.find_unbound()))
+        self._refuse_obstacles(diagnosis, is_prepared=not (self._list_creations() or self.pair.find_unbound()))
         notes = (each for each in self._select(diagnosis) if each.code in ("agent-note", "set-needs-api-server"))
         return [*warnings, *(each.text for each in notes if not number_of(each.resource))]
 
@@ -314,10 +362,11 @@ class Replication:
         return [each for each in diagnosis.findings if not each.resource or self.pairing.has_part(each.resource)]
 
     def _refuse_obstacles(self, diagnosis: Diagnosis, *, is_prepared: bool) -> None:
-        """is_prepared: whether the Secret and the replica's disk exist, without which no instance could start."""
+        """is_prepared: whether the Secret, the replica's disk and the Service for reads exist."""
+        readers = {each.id for each in list_read_resources(self.after.file, self.pairing.server)}
         for each in self._select(diagnosis):
-            is_premature = not is_prepared and (each.code == "start-impossible" or number_of(each.resource))
-            if look_up(each.code).refuses and not is_premature:
+            needs_objects = each.code == "start-impossible" or number_of(each.resource) or each.resource in readers
+            if look_up(each.code).refuses and (is_prepared or not needs_objects):
                 other = f". `hamgr protect {self._workload}` works with any server, version and image"
                 raise self._refuse(each.text + (other if each.code == "not-replicable" else ""))
 
@@ -327,7 +376,7 @@ class Replication:
     def list_phases(self) -> list[Phase]:
         """A failure or Ctrl-C before the primary serves restores the single database. Later, the leader goes on."""
         if self.is_moving_over:
-            return list_move_phases(self.pair, self._objects, self.before, self.after)
+            return list_move_phases(self.pair, self._list_creations(), self.before, self.after)
         handover, workload, pairing = self._handover, self._workload, self.pairing
         undo = None if self._has_begun else self._undo
         write = WriteFile(self._without.text, self.after.text, f"replicate {workload} -n {workload.namespace}")
@@ -347,8 +396,16 @@ class Replication:
         conversion = [
             Phase("Step 1 of 5: creating the replica's disk", list(self._prepare()), undo),
             Phase("Step 2 of 5: stopping the single database", list(self._stop_single()), undo),
-            Phase("Step 3 of 5: adding the pair to the cluster file", [write], undo),
+            Phase("Step 3 of 5: handing both disks to hamgr", [write], undo),
         ]
+        if self.adds_reads:
+            (reads, *_) = list_read_resources(self.after.file, pairing.server)
+            entry = [write] if self.after.text != self.before.text else []
+            routed = wait_until(handover, f"hamgr has started {reads.id}", partial(self.pair.find_unstarted, reads.id))
+            return [
+                Phase(f"Step 1 of 2: adding Service {self.read_service}", [*self._list_creations(), *entry, routed]),
+                Phase("Step 2 of 2: checking the primary and the replica", [*start, copy]),
+            ]
         if self.is_return:
             return [
                 Phase("Step 1 of 3: adding the pair to the cluster file", [*self._prepare_return(), write]),
@@ -370,7 +427,7 @@ class Replication:
         if self._has_old_record:
             yield Do("", partial(self._leader.forget_set, server), (f"hamgr forget-set {server}",))
         yield Change(self.pairing.record_on(workload))
-        yield from self._objects
+        yield from self._list_creations()
         yield wait_until(self._handover, f"claim {self.pairing.claims[1]} is Bound", self.pair.find_unbound)
         command = f"hamgr replicate {workload} -n {workload.namespace} --dry-run"
         yield Do("Check that the pair could start. Do not go on if this fails:", self._check_start, (command,))
@@ -379,7 +436,7 @@ class Replication:
         """Without a record or a marked primary, the leader would take the set for a new one."""
         workload, pairing = self._workload, self.pairing
         yield Change(pairing.record_on(workload))
-        yield from self._objects
+        yield from self._list_creations()
         yield wait_until(self._handover, f"claim {pairing.claims[1]} is Bound", self.pair.find_unbound)
         if self._is_unrecorded and not any(each.primary_claim for each in self._marks.values()):
             unknown = mark_member(pairing.server, UNKNOWN_PRIMARY)

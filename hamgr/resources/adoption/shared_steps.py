@@ -8,10 +8,11 @@ from functools import partial
 from hamgr.api.requests import AskRest
 from hamgr.api.status import some_of
 from hamgr.clusterfile.entries import remove_entries
-from hamgr.kube.objects import STATEFUL_SET, Obj, name_of
+from hamgr.kube.objects import SERVICE, STATEFUL_SET, Obj, name_of
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import ClusterText, Leader
-from hamgr.resources.adoption.steps import Change, Do, Step, WriteFile, wait_until
+from hamgr.resources.adoption.read_service import is_made_for
+from hamgr.resources.adoption.steps import Change, Delete, Do, Step, WriteFile, wait_until
 from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
 
 
@@ -22,6 +23,12 @@ def stop_own_pod(handover: Handover) -> list[Step]:
 
 def restore_services(workload: Workload, services: Iterable[Obj]) -> list[Step]:
     return [Change(patch) for patch in map(workload.restore_service, services) if patch]
+
+
+def delete_read_service(handover: Handover, stem: str) -> list[Delete]:
+    """A Service that the user has created stays, whatever its name."""
+    services = handover.kube.list(SERVICE.collection(handover.workload.namespace)).items
+    return [Delete(SERVICE, each) for each in services if is_made_for(each, stem)]
 
 
 def remove_resources(leader: Leader, before: ClusterText, ids: set[str], origin: str) -> tuple[ClusterText, list[Step]]:

@@ -28,6 +28,7 @@ from hamgr.resources.adoption.recovering import recover_disk
 from hamgr.resources.adoption.resources import find_application
 from hamgr.resources.adoption.shared_steps import (
     await_stop,
+    delete_read_service,
     delete_revisions,
     find_unstopped,
     give_back,
@@ -74,6 +75,7 @@ class Unreplication:
         found = ((kind, self._pair.find(kind, pairing.object_name)) for kind in (BUDGET, SECRET))
         self._made = [(kind, obj) for kind, obj in found if obj and labels_of(obj).get(LABEL_MADE_FOR) == pairing.stem]
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
+        self.read_service_removal = delete_read_service(handover, pairing.stem)
         self._disk = pairing.make_disk_patch(workload, self.keep) if self._has_served else {}
         self._single = replace(handover, workload=workload.with_claim(self.kept))
         self.damaged_tables = ""
@@ -212,6 +214,7 @@ class Unreplication:
 
         server = self.pairing.server
         yield from remove_account(self._single, self.pairing)
+        yield from self.read_service_removal
         yield delete_revisions(self._handover, self._revisions, is_harmful)
         if self._record is not None:
             yield Do("", partial(self._leader.forget_set, server), (f"hamgr forget-set {server}",))

@@ -48,7 +48,7 @@ from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.own_account import remove_account
 from hamgr.resources.adoption.pairing import PROTECTED, Pairing, make_single_patch
 from hamgr.resources.adoption.recovering import is_mariadb, is_serving, recover_disk, stop_failed_server
-from hamgr.resources.adoption.shared_steps import delete_revisions, give_back, restore_services
+from hamgr.resources.adoption.shared_steps import delete_read_service, delete_revisions, give_back, restore_services
 from hamgr.resources.adoption.steps import Change, Delete, Do, Phase, Step
 from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
 
@@ -279,6 +279,7 @@ class DiskUse:
         if self.pairing is not None:
             yield from remove_account(single, self.pairing)
             yield from self._delete_made(self.pairing)
+            yield from delete_read_service(single, self.pairing.stem)
             yield Change(self.pairing.record_on(workload, present=False))
 
     def _require_claim(self) -> None:

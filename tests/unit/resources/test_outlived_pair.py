@@ -186,7 +186,7 @@ def test_a_leader_drops_the_whole_set_of_a_workload_that_was_given_back():
     found = find_resources(
         world.read_file().file, Workload.sketch("deployment/db", "shop", ["data-1"]), split_groups=True
     )
-    assert {each.id for each in found} == {"db-set", "db-server", "db-data", "db-db", "db-writes"}
+    assert {each.id for each in found} == {"db-set", "db-server", "db-data", "db-db", "db-writes", "db-reads"}
 
 
 def test_a_stale_claim_of_an_earlier_pair_is_no_consent_to_lose_the_primarys_disk():

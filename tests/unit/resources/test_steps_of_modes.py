@@ -212,7 +212,9 @@ def test_replicate_fails_over_by_the_disk_and_states_the_trade():
     assert "--failover disk (chosen) loses no commit" in output
     assert "--failover replica takes" in output
     assert "failover:" not in world.revisions[-1]
-    assert "`hamgr set db-db param.failover=replica`" in str(world.run("replicate", "--failover=replica").exception)
+    assert "`hamgr set deployment/db -n shop param.failover=replica`" in str(
+        world.run("replicate", "--failover=replica").exception
+    )
 
 
 @pytest.mark.parametrize("choice", ["disk", "replica"])

@@ -511,11 +511,20 @@ def test_a_disk_of_another_set_lets_none_of_its_replicas_in(databases: Databases
     assert (left, database.sql("SELECT @@gtid_binlog_pos")) == ([("hamgr_replica",), (own,)], [("",)])
 
 
+def test_binary_logs_expire_after_the_sets_days_unless_the_server_has_its_own_expiry(databases: Databases) -> None:
+    (database,) = databases(1)
+    for arguments, seconds in (((), 864_000), (("--expire-logs-days=2",), 172_800)):
+        database.kill()
+        prepare(database, at_start=at_start("hamgr_replica", log_days=10))
+        database.start(*arguments)
+        assert database.sql("SELECT @@binlog_expire_logs_seconds") == [(seconds,)]
+
+
 def test_a_new_data_directory_is_installed_with_the_init_file(tmp_path: Path) -> None:
     """The official image's entry point gives mariadb-install-db all arguments."""
     data = tmp_path / "data"
     data.mkdir()
-    (data / INIT_FILE).write_text(at_start("") + "\n")
+    (data / INIT_FILE).write_text(at_start("", log_days=10) + "\n")
     places = (f"--datadir={data}", f"--tmpdir={tmp_path}", "--innodb-log-file-size=16M")
     command = ["mariadb-install-db", "--no-defaults", *places, *server_arguments(0, str(data)), *AS_ROOT]
     done = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)

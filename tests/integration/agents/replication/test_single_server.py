@@ -47,7 +47,9 @@ def test_the_servers_container_and_port_are_found_by_asking(databases, monkeypat
 def test_the_scheduler_is_kept_as_the_running_server_has_it_and_no_dormant_event_is_enabled(databases):
     server = start_single(databases, "--skip-log-bin")
     result = judge(server, "CREATE EVENT app.old ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
-    assert result.attributes == {"events": "false", "trust_function_creators": "true", "sql_port": str(server.port)}
+    kept = {"events": "false", "trust_function_creators": "true", "sql_port": str(server.port)}
+    assert result.attributes == kept | {"binlog_days": "10"}
+    assert judge(server, "SET GLOBAL binlog_expire_logs_seconds = 3600").attributes == kept
     assert "`events: false`" in result.reason
     result = judge(server, "SET GLOBAL event_scheduler = ON")
     assert (result.rc, "would enable event app.old" in result.reason) == (Ocf.ERR_GENERIC, True)
@@ -59,6 +61,7 @@ def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(d
     server = start_single(databases, "--log-bin=shop", "--log-bin-trust-function-creators=0", *unsafe)
     result = judge(server, "SET GLOBAL max_connections = 77", "CREATE TABLE app.old (id INT PRIMARY KEY) ENGINE=MyISAM")
     assert result.attributes.items() > {"trust_function_creators": "false", "log_bin": "shop"}.items()
+    assert "binlog_days" not in result.attributes
     for text in (
         *("sync_binlog from 0 to 1", "binlog_format from MIXED to ROW", "server_id from 7 to 1"),
         *("replicate_ignore_db from cache to empty", "changed: max_connections", "table app.old (MyISAM)"),
