@@ -179,7 +179,7 @@ campaign-protected-bugs: setup-real ## check that the protected campaign finds t
 
 tutorial: setup-real ## run the tutorial and the task pages, and write the commands' output into them (root)
 	HAMGR_WRITE_DOCS=1 $(BIN)/pytest -q tests/e2e/test_tutorial.py
-	HAMGR_WRITE_DOCS=1 tools/test-real -q tests/real/test_manual.py tests/real/test_manual_etcd.py tests/real/test_manual_systemd.py
+	HAMGR_WRITE_DOCS=1 tools/test-real -q tests/real/test_manual.py tests/real/test_manual_pair.py tests/real/test_manual_etcd.py tests/real/test_manual_systemd.py
 
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: checks for lost rows and leaks
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)

@@ -305,5 +305,6 @@ def test_unprotect_removes_the_label(cluster, reader):
 
 
 def test_the_story_has_run_every_command_of_the_readme_and_the_guide(reader):
-    commands = {each.strip() for page in GUIDE for each in (*list_commands(page), *list_prose_commands(page))}
+    pages = (page for page in GUIDE if page.name != "pair.md")  # test_manual_pair.py runs that one
+    commands = {each.strip() for page in pages for each in (*list_commands(page), *list_prose_commands(page))}
     assert commands - reader.executed == NOT_RUN

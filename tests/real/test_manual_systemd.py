@@ -10,8 +10,9 @@ from itertools import pairwise
 import pytest
 from fixtures.manual import ROOT, SHOULD_WRITE, find_block, list_commands
 from fixtures.systemd_container import require_container
-from fixtures.systemd_manual import PAGE, await_replica, executed, follow, install_pair
+from fixtures.systemd_manual import PAGE, await_replica, create_table, executed, follow, install_hamgr
 from fixtures.systemd_nodes import NODES, SystemdNodes
+from hamgr_sandbox.examples import PROTECTED, read_example
 
 pytestmark = [pytest.mark.long(reason="boots three nodes with systemd"), pytest.mark.timeout(900)]
 
@@ -25,8 +26,15 @@ def cluster(tmp_path_factory):
     made = SystemdNodes(tmp_path_factory.mktemp("systemd"))
     try:
         made.boot()
-        install_pair(made)
-        made.run("n1", "hamgr set mariadb param.failover=replica --yes --wait")
+        made.application = PROTECTED
+        made.kubectl("apply", "--filename=-", stdin=read_example("mariadb-deployment.yaml"))
+        install_hamgr(made)
+        made.kubectl("rollout", "status", "deployment/mariadb")
+        made.run("n1", "until hamgr status -s; do sleep 2; done")
+        assert "deployment/mariadb is protected" in follow(made, "hamgr protect")
+        create_table(made)
+        assert "deployment/mariadb is a pair" in follow(made, "hamgr replicate")
+        made.run("n1", "hamgr set deployment/mariadb param.failover=replica --yes --wait")
         yield made
     finally:
         made.down()
@@ -62,7 +70,7 @@ def test_a_fence_of_the_primarys_pod_promotes_the_replica_without_a_lost_row(clu
     (incident,) = json.loads(cluster.run("n1", "hamgr incident --since 1h -o json"))
     reported_s = {outage["resource"]: outage["took_s"] for outage in incident["outages"]}
     paused_s = max(after.at - before.at for before, after in pairwise(writer.acknowledged()))
-    assert [reported_s[name] for name in ("mariadb-set", "writes")] == pytest.approx([paused_s] * 2, abs=0.7)
+    assert [reported_s[name] for name in ("mariadb-set", "mariadb-writes")] == pytest.approx([paused_s] * 2, abs=0.7)
     if SHOULD_WRITE:
         excerpt = status[status.index("Node List:") :].partition("\nNotices:")[0].replace("\t", " ")
         session = f"$ hamgr status\n...\n{excerpt}\n$ hamgr fence --yes pod/{pod}\n{fenced}"
@@ -120,10 +128,10 @@ def test_setup_names_the_option_for_a_host_name_that_is_no_node(cluster):
 def test_the_uninstall_leaves_a_single_server_with_every_row(cluster):
     await_replica(cluster)
     with cluster.writing() as writer:
-        follow(cluster, "hamgr release --all")
+        follow(cluster, "hamgr unreplicate")
     follow(cluster, "systemctl disable", NODES)
     follow(cluster, "hamgr untaint")
-    assert [pod["metadata"]["name"] for pod in cluster.pods("app=mariadb")] == ["mariadb-0"]
+    assert [pod["metadata"]["ownerReferences"][0]["kind"] for pod in cluster.pods("app=mariadb")] == ["ReplicaSet"]
     assert not cluster.lost_rows(writer)
     assert "hamgr.io" not in cluster.kubectl("get", "pvc", "--output=jsonpath={..finalizers}")
 

@@ -6,8 +6,9 @@ import shutil
 import pytest
 from fixtures.releases import LAST_RELEASE, install_release
 from fixtures.systemd_container import require_container
-from fixtures.systemd_manual import await_replica, install_pair
+from fixtures.systemd_manual import await_replica, create_table, install_hamgr
 from fixtures.systemd_nodes import NODES, SystemdNodes
+from hamgr_sandbox.examples import read_example
 
 from hamgr import __version__
 from hamgr.kube.objects import uid_of
@@ -38,8 +39,11 @@ def cluster(tmp_path):
         made.boot()
         for node in NODES:
             made.run(node, INSTALL_RELEASE)
-        install_pair(made)
+        install_hamgr(made)
+        made.kubectl("apply", "--filename=-", stdin=read_example("mariadb-replicated.yaml"))
+        made.run("n1", "sed '/^cluster:/d; /^nodes:/d' config/examples/replicated-pair.yaml | hamgr apply -f -")
         await_replica(made)
+        create_table(made)
         yield made
     finally:
         made.down()
