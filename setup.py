@@ -1,4 +1,4 @@
-"""Gives each build a version that increases with the commit. All other packaging is in pyproject.toml."""
+"""Gives each build the chart, and a version that increases with the commit. The rest is in pyproject.toml."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from setuptools import setup
+from setuptools.command.build_py import build_py
 
 NEXT_RELEASE = "0.7.0"
 ROOT = Path(__file__).parent
@@ -44,7 +45,18 @@ def derive_version() -> str:
     return format_version(time.time(), "copy")
 
 
+class BuildWithChart(build_py):
+    """Copies the chart into the package, for `hamgr install`. An editable install uses config/chart itself."""
+
+    def run(self) -> None:
+        super().run()
+        if not self.editable_mode:
+            copy = Path(self.build_lib, "hamgr/chart")
+            shutil.rmtree(copy, ignore_errors=True)  # a template that was removed since the last build
+            shutil.copytree(ROOT / "config/chart", copy)
+
+
 if __name__ == "__main__":
     version = os.environ.get("HAMGR_BUILD_VERSION") or derive_version()  # set for a copy that has no git history
     STAMP.write_text(f'"""Written by setup.py."""\n\nVERSION = "{version}"\n')
-    setup(version=version)
+    setup(version=version, cmdclass={"build_py": BuildWithChart})

@@ -19,7 +19,7 @@ def advise_values(change: str) -> str:
 
     It names the file, because the next upgrade would undo a change that was made with Helm's --set.
     """
-    return f"{change} your values file, and repeat the Helm command"
+    return f"{change} your values file, and repeat the install command"
 
 
 def advise_new_manifest(file: str = "config/rbac.yaml") -> str:

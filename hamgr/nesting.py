@@ -72,6 +72,14 @@ def load_yaml(text: str | bytes, *, as_text: bool = False) -> Any:
     return yaml.load(text, loader)  # noqa: TID251
 
 
+def load_yaml_documents(text: str) -> list[Any]:
+    """`yaml.safe_load_all`. Raises YAMLError."""
+    import yaml
+
+    check_yaml(text)
+    return list(yaml.safe_load_all(text))
+
+
 def compose_yaml(text: str) -> Any:
     """`yaml.compose`: the nodes with their positions. Raises YAMLError."""
     import yaml

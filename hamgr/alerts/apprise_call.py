@@ -24,6 +24,7 @@ from hamgr.files import read_file
 from hamgr.lookups import remember_addresses, replace_resolver
 from hamgr.masking import Mask, hide_url_tokens
 from hamgr.nesting import load_json
+from hamgr.tls import relax_urllib3
 
 _TYPES = {"warning": apprise.NotifyType.WARNING, "error": apprise.NotifyType.FAILURE}
 # Apprise gives its reasons only to the log. -1 is "busy". "Too many messages" is 45009 at WeCom, 130101, 410100 and
@@ -85,6 +86,7 @@ def _limit_memory() -> None:
 
 def _trust(private: list[str]) -> None:
     """Trust what other webhooks trust: the private authorities and the system's. Raises OSError."""
+    relax_urllib3()
     system = os.environ.get("REQUESTS_CA_BUNDLE") or ssl.get_default_verify_paths().cafile
     if files := list(filter(None, (*private, system))):  # OpenSSL skips a byte-order mark only at the beginning
         bundle = Path(f"/proc/self/fd/{os.memfd_create('ca')}")  # leaves no file behind if this process is killed

@@ -30,6 +30,7 @@ from hamgr.lookups import find_addresses, list_hurried_environments, recall_addr
 from hamgr.masking import hide_url_tokens
 from hamgr.nesting import load_json
 from hamgr.program import call_program
+from hamgr.tls import make_client_context
 
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _COMPLAINT = 300  # characters of what a program says on standard error
@@ -211,7 +212,7 @@ def is_chat(url: str) -> bool:
 
 def _make_tls_context(ca: Sequence[Path]) -> ssl.SSLContext:
     """Raises NotDelivered."""
-    context = ssl.create_default_context()
+    context = make_client_context()
     for file in ca:
         try:
             context.load_verify_locations(file)

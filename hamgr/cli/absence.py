@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 
@@ -23,6 +24,8 @@ from hamgr.store.errors import StoreError
 from hamgr.store.membership import MEMBERS
 from hamgr.store.store import Store
 
+_JOIN_S = 2.0
+_NO_HAMGRD = "no hamgrd runs, so nothing fails over"
 _ONLY_PUBLISHED = "only its published status can be read with your rights. Use `hamgr status`, or ask an administrator"
 
 
@@ -36,20 +39,25 @@ class Absence(CommandError):
 
 
 def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> Store:
-    """Open the store. A command that has only a kubeconfig raises Absence if no hamgrd would answer."""
+    """Open the store, or raise CommandError if no hamgrd would answer. With only a kubeconfig, it is Absence."""
     if where.open is None:
-        return open_store(where)
+        with ExitStack() as stack:
+            store = stack.enter_context(closing(open_store(where)))
+            if not _await_hamgrd(store):
+                raise CommandError(f"{_NO_HAMGRD}. `hamgr status` says how to start it", Exit.UNAVAILABLE)
+            stack.pop_all()
+            return store
     try:
         with ExitStack() as stack:
             store = stack.enter_context(closing(open_store(where)))
             if isinstance(store, PublishedStore):
                 is_alive = not fetch(store)[0].is_stale
                 why = _ONLY_PUBLISHED if is_alive else "it has no leader"
-            elif store.get("leader") is not None or store.read(MEMBERS).entries:
+            elif _await_hamgrd(store):
                 stack.pop_all()
                 return store
             else:
-                why, is_alive = "no hamgrd runs, so nothing fails over", False
+                why, is_alive = _NO_HAMGRD, False
     except NothingPublished as error:
         raise _explain(where, error.fact, error.code) from None
     except CommandError as error:
@@ -59,6 +67,16 @@ def open_running_store(where: Target, open_store: Callable[[Target], Store]) -> 
     except StoreError as error:
         raise _explain(where, str(error), error.exit_code) from None
     raise _explain(where, why, Exit.UNAVAILABLE, is_alive=is_alive)
+
+
+def _await_hamgrd(store: Store) -> bool:
+    """Return whether a hamgrd runs, or joins in a moment. Raises StoreError."""
+    deadline = time.monotonic() + _JOIN_S
+    while store.get("leader") is None and not store.read(MEMBERS).entries:
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(0.2)
+    return True
 
 
 def open_preview(kube: Kube, where: Target) -> Preview:

@@ -152,9 +152,8 @@ def _no_endpoint(named: Path | None, settings: Mapping[str, Any]) -> str:
             "(`hamgrd --check --config FILE` names every mistake)"
         )
     return (
-        f"no etcd endpoint is known: set {ENV_ENDPOINTS}=https://HOST:2379, or name hamgrd's settings file with "
-        f'--config or {ENV_CONFIG} (default {DEFAULT_CONFIG}); for a sandbox: eval "$(hamgr sandbox env)". '
-        "If hamgr was installed with Helm, set KUBECONFIG instead"
+        "no kubeconfig found. Set KUBECONFIG, as for kubectl. "
+        f"Under systemd, name hamgrd's settings with --config or {ENV_CONFIG}"
     )
 
 

@@ -177,7 +177,7 @@ def _render_short(report: _Report, where: Target, values: Mapping[str, object] |
         yield from list_problems((*diagnosis.findings, *of_candidates))
         yield f"{report.conclusion} {count_checks(diagnosis)}"
         if values is not None:
-            yield "Next: run `kubectl hamgr doctor --values > values.yaml`, and install hamgr as its README shows."
+            yield "Next: build the image as hamgr's README shows, and run `kubectl hamgr install --image NAME`."
     else:  # what a hamgr that ran could do would read like good news
         yield report.conclusion
         yield from list_problems(diagnosis.findings)

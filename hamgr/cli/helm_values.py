@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import textwrap
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from hamgr.advice import advise_values
@@ -14,7 +14,7 @@ from hamgr.api.requests import Candidate
 from hamgr.cli.connection import Target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
-from hamgr.doctor.values import suggest_values
+from hamgr.doctor.values import Value, suggest_values
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import Install, find_install, read_values
 
@@ -28,7 +28,7 @@ def fetch_values(where: Target, workloads: Sequence[Candidate], *, is_new: bool)
             values = suggest_values(kube, workloads)
             lines = [
                 "# Helm values for this cluster. To save them: `kubectl hamgr doctor --values > values.yaml`",
-                "# Then pass `-f values.yaml` and your image to Helm, as the README shows.",
+                "# `kubectl hamgr install` uses that file, and writes the same one if there is none.",
             ]
         else:
             values = suggest_values(kube, workloads, read_values(kube, _require_install(kube)))
@@ -36,10 +36,15 @@ def fetch_values(where: Target, workloads: Sequence[Candidate], *, is_new: bool)
                 "# Helm values for this cluster. They lack your image and alerts, so do not overwrite your file.",
                 f"# {advise_values('Copy those that differ into')}.",
             ]
+    return {each.key: each.value for each in values}, "\n".join((*lines, render_values(values)))
+
+
+def render_values(values: Iterable[Value]) -> str:
+    lines: list[str] = []
     for each in values:
         lines += (f"# {line}" for line in textwrap.wrap(each.comment, 116, break_on_hyphens=False))
         lines.append(f"{each.key}: {_format_value(each.value)}")
-    return {each.key: each.value for each in values}, "\n".join(lines)
+    return "\n".join(lines)
 
 
 def describe_missing_values(where: Target, suggested: Mapping[str, object] | None) -> str:

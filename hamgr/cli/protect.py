@@ -194,9 +194,9 @@ def _tell_leader(where: Target, name: str) -> bool:
 def _open_leader(stack: ExitStack, where: Target, *, is_dry_run: bool) -> Store | None:
     """Return None for a dry run before the install. Raises CommandError."""
     try:
-        return stack.enter_context(closing(open_running_store(where, open_store) if is_dry_run else open_store(where)))
+        return stack.enter_context(closing(open_running_store(where, open_store)))
     except Absence as absence:
-        if absence.is_installed is not False:
+        if absence.is_installed is not False or not is_dry_run:
             raise
         click.echo(f"{absence}. These checks assume the Helm values that `hamgr doctor` suggests.\n", err=True)
         return None

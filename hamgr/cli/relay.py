@@ -17,6 +17,7 @@ from hamgr.api.exits import Exit
 from hamgr.cli.connection import store_config, target
 from hamgr.cli.exits import CommandError
 from hamgr.store.config import Address, StoreConfig
+from hamgr.tls import make_client_context
 
 _SELF_SIGNED = 18  # X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT
 _CONNECT_S = 2.0
@@ -46,7 +47,7 @@ def _open(config: StoreConfig, address: Address, trusted: Path | None) -> socket
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if not address.tls:
         return plain
-    context = ssl.create_default_context(cafile=trusted)
+    context = make_client_context(trusted)
     context.set_alpn_protocols(["h2"])
     if config.cert:
         context.load_cert_chain(config.cert, config.key)

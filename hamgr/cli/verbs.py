@@ -19,6 +19,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "use-disk": ("hamgr.cli.use_disk", "use_disk", "Start a single server on one disk of a pair."),
     "post-render": ("hamgr.cli.post_render", "post_render", "Keep a pair through a Helm upgrade."),
     "doctor": ("hamgr.cli.doctor", "doctor", "Check whether a failover would work."),
+    "install": ("hamgr.cli.install", "install", "Install or upgrade hamgr with Helm."),
     "setup": ("hamgr.cli.setup", "setup", "Write the settings and credentials of a systemd install."),
     "switch-profile": ("hamgr.cli.switch_profile", "switch_profile", "Move hamgr's records to the other profile."),
     "compact-etcd": ("hamgr.cli.compact_etcd", "compact_etcd", "Free the space in an etcd that is full."),
@@ -67,8 +68,8 @@ SIMULATE_SUMMARY = "Show what the cluster would do, from a file or live."
 
 TASKS = {
     "Protect workloads": (
-        "doctor protect status why list drill incident events fence maintenance alert web report unprotect purge "
-        "version"
+        "doctor protect status why list drill incident events fence maintenance alert web report unprotect install "
+        "purge version"
     ),
     "Run resources from a cluster file": "adopt release replicate unreplicate apply verify config set import simulate",
     "Inspect resources": "locate show constraints options overrides agents wait",

@@ -173,6 +173,9 @@ def _load(config: KubeConfig, *, is_refused: bool = False) -> tuple[Any, Any]:
     from kubernetes.client.rest import RESTClientObject
     from urllib3.exceptions import InsecureRequestWarning
 
+    from hamgr.tls import relax_urllib3
+
+    relax_urllib3()
     settings: Any = Configuration()
     settings.impersonation = []  # not one of the client's settings
     source = _source(config)

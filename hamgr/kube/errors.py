@@ -116,18 +116,12 @@ def from_watch_event(status: Mapping[str, Any]) -> KubeError:
     return kind(code, reason, str(status.get("message") or "the watch was ended by the API server"))
 
 
-_STRICT_CHECKS = (85, 86, 89, 92)  # OpenSSL: no key identifiers, uncritical constraints, no key usage
-
-
 def from_failure(error: BaseException, asked: str, server: str, waited_s: float) -> Unavailable:
     """The error for a call that got no answer at all: a urllib3, ssl or socket exception."""
     root = _root(error)
     text = str(root) or type(root).__name__
     if "WRONG_VERSION_NUMBER" in text:
         why, reason = "does not speak TLS; write http:// for it in the kubeconfig, or the port that does", "TLS"
-    elif getattr(root, "verify_code", None) in _STRICT_CHECKS:
-        why = f"has a certificate that Python 3.13 and later refuse, unlike kubectl: {_certificate_trouble(root)}"
-        why, reason = f"{why}; install hamgr with Python 3.11 or 3.12, or renew the cluster's authority", "TLS"
     elif isinstance(root, ssl.SSLError) or "certificate" in text.lower():
         why, reason = f"cannot be trusted: {_certificate_trouble(root)}; check the kubeconfig's certificates", "TLS"
     elif isinstance(root, TimeoutError) or "timed out" in text:

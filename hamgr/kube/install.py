@@ -83,6 +83,16 @@ def read_cluster_name(kube: Kube, install: Install) -> str:
 
 def read_values(kube: Kube, install: Install) -> Obj:
     """Return the top-level values of the installed release. Raises KubeError."""
+    defaults, given = _read_release(kube, install)
+    return defaults | given
+
+
+def read_given_values(kube: Kube, install: Install) -> Obj:
+    """Return the values that the release was given, without the chart's defaults. Raises KubeError."""
+    return _read_release(kube, install)[1]
+
+
+def _read_release(kube: Kube, install: Install) -> tuple[Obj, Obj]:
     selector = f"owner=helm,name={install.release},status!=superseded"
     records = kube.list(SECRET.collection(install.namespace), label_selector=selector).items if install.release else []
     if not records:
@@ -92,7 +102,7 @@ def read_values(kube: Kube, install: Install) -> Obj:
             records, key=lambda each: (labels_of(each)["status"] == "deployed", int(labels_of(each)["version"]))
         )
         release = load_json(gzip.decompress(base64.b64decode(base64.b64decode(record["data"]["release"]))))
-        return {**release["chart"]["values"], **(release.get("config") or {})}
+        return dict(release["chart"]["values"]), dict(release.get("config") or {})
     except (ValueError, KeyError, TypeError, OSError, EOFError, zlib.error):
         raise Invalid(0, "Damaged", f"Helm's record of release {install.release} cannot be read") from None
 
@@ -112,7 +122,7 @@ def _advise_rights(namespaces: Sequence[str], settings: Sequence[str]) -> str:
     if namespaces:
         changes.append(f"add {', '.join(namespaces)} to `namespaces`")
     change = " and ".join(changes)
-    remedy = advise_values(f"{change[0].upper()}{change[1:]} in") if change else "Repeat the Helm command"
+    remedy = advise_values(f"{change[0].upper()}{change[1:]} in") if change else "Repeat the install command"
     if os.environ.get("HAMGR_RELEASE"):  # set by the chart
         return remedy
     return choose_advice(f"{remedy}. Without Helm, apply config/rbac.yaml of this version", advise_new_manifest())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import ssl
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from http.client import HTTPException, HTTPResponse, HTTPSConnection
@@ -15,6 +14,7 @@ from hamgr.kube.connection import SERVICE_ACCOUNT, socket_options
 from hamgr.kube.errors import Unavailable, from_status, from_watch_event
 from hamgr.kube.objects import CONFIG_MAP, Obj
 from hamgr.nesting import load_json
+from hamgr.tls import make_client_context
 
 _TIMEOUT_S = 3.0
 
@@ -59,7 +59,7 @@ class ConfigMapClient:
     ) -> Iterator[HTTPResponse]:
         asked, server = f"{method} {path.partition('?')[0]}", f"{self._host}:{self._port}"
         try:
-            context = ssl.create_default_context(cafile=self._account / "ca.crt")
+            context = make_client_context(self._account / "ca.crt")
             token = read_text_file(self._account / "token").strip()
             headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"}
             with closing(HTTPSConnection(self._host, self._port, timeout=_TIMEOUT_S, context=context)) as connection:

@@ -12,6 +12,7 @@ import ssl
 from hamgr.store.certificates import explain_expired
 from hamgr.store.config import Address, StoreConfig
 from hamgr.store.errors import StoreConfigError, StoreError, StoreUnavailable
+from hamgr.tls import make_client_context
 
 PROBE_TIMEOUT_S = 1.0
 
@@ -54,7 +55,7 @@ def probe(config: StoreConfig, address: Address) -> StoreError | None:
 
 def _probe_tls(config: StoreConfig, address: Address, connection: socket.socket) -> StoreError | None:
     try:
-        context = ssl.create_default_context(cafile=str(config.ca))
+        context = make_client_context(str(config.ca))
         if config.cert and config.key:
             context.load_cert_chain(config.cert, config.key)
     except ssl.SSLError as error:

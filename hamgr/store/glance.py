@@ -5,7 +5,6 @@ It tries each member once and reports no errors. After a failure the caller uses
 
 from __future__ import annotations
 
-import ssl
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -14,6 +13,7 @@ import urllib3
 
 from hamgr.nesting import load_json
 from hamgr.store.config import Address, StoreConfig
+from hamgr.tls import make_client_context
 
 _ENOUGH_S = 1.0
 
@@ -55,7 +55,7 @@ def open_pool(config: StoreConfig, address: Address) -> urllib3.HTTPConnectionPo
     """For HTTP requests to a member. Raises OSError."""
     if not address.tls:
         return urllib3.HTTPConnectionPool(address.host, address.port)
-    context = ssl.create_default_context(cafile=None if config.ca is None else str(config.ca))
+    context = make_client_context(None if config.ca is None else str(config.ca))
     if config.cert is not None:
         context.load_cert_chain(config.cert, config.key)
     return urllib3.HTTPSConnectionPool(address.host, address.port, ssl_context=context)

@@ -112,7 +112,7 @@ def paste_remedies(cluster):
     assert "other.csi.example" in report
     assert f"{LATE}: no (rights-missing)" in report
     assert not re.search("ok +(CSI drivers|rights)|No check found|protect deployment/other", report)
-    assert "Add late to `namespaces` in your values file, and repeat the Helm command" in report
+    assert "Add late to `namespaces` in your values file, and repeat the install command" in report
     cluster.add_namespace_to_values("late")
     cluster.paste(HELM_COMMAND)
     assert json.loads(cluster.paste("helm get values guard -n ha -o json"))["namespaces"] == ["shop", "late"]

@@ -143,20 +143,20 @@ def marks_before(cluster):
 
 def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, reader, marks_before):
     assert reader.run(README, "hamgr doctor\n", exit_code=105).startswith(f"{DATABASE} could fail over.")
-    reader.run(README, "doctor --values", changes={"REGISTRY/hamgr": cluster.mistyped_image})
     assert cluster.read_marks() == marks_before
+
+
+def test_the_install_names_a_mistyped_image_and_the_same_command_installs_the_corrected_one(cluster, reader):
+    mistyped = {"--image REGISTRY/hamgr": f"--timeout 20s --image {cluster.mistyped_image}"}
+    failure = reader.run(README, "install --image", exit_code=1, changes=mistyped)
+    diagnosis = reader.run(README, "hamgr doctor\n", exit_code=69, is_sample=False)
+    for text in (failure, diagnosis):
+        assert f"cannot pull the image {cluster.mistyped_image}:first" in " ".join(text.split())
     expected = {"profile": "light", "namespaces": ["shop"], "replaceAttacher": True, "resetConnections": True}
     values = yaml.safe_load(reader.values.read_text())
     assert {name: values[name] for name in expected} == expected
     assert values["attacherLease"] in cluster.kubectl("get", "leases", "--namespace=kube-system").split()
-
-
-def test_the_doctor_names_a_mistyped_image_and_the_same_command_installs_the_corrected_one(cluster, reader):
-    reader.run(README, "upgrade --install", exit_code=1, changes={"--timeout 2m": "--timeout 20s"})
-    diagnosis = reader.run_prose(README, "hamgr doctor", exit_code=69)
-    assert f"cannot pull the image {cluster.mistyped_image}:first" in " ".join(diagnosis.split())
-    reader.values.write_text(reader.values.read_text().replace(cluster.mistyped_image, "hamgr"))
-    assert "STATUS: deployed" in reader.run(README, "upgrade --install")
+    assert "STATUS: deployed" in reader.run(README, "install --image")
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:first"}
 
 
@@ -164,6 +164,8 @@ def test_the_printed_values_suffice_to_protect_both_workloads_and_send_a_message
     before = {uid_of(pod) for pod in cluster.pods("app")}
     assert f"{DATABASE} is protected" in reader.run(README, "protect deployment/mariadb")
     assert f"{APPLICATION} is protected" in reader.run(README, "protect deployment/web")
+    assert "alerts: (the default) ->" in reader.run(README, "WEBHOOK_URL")
+    cluster.await_whole(2)
     shown = reader.run(README, "alert test")
     assert all(re.search(rf"{name} +1/1 +n\d +yes", shown) for name in (DATABASE, APPLICATION))
     assert any("test" in message["text"].lower() for message in messages)
@@ -291,8 +293,8 @@ def test_an_upgrade_replaces_the_daemons_and_keeps_the_database_running(cluster,
     before = uid_of(cluster.find_database())
     assert "CLUSTER OK" in reader.run_prose(INSTALL, "status -s")
     reader.run(UPGRADE, "helm get values")
-    reader.values.write_text(reader.values.read_text().replace("tag: first", "tag: second"))
-    reader.run(INSTALL, "upgrade --install")
+    assert 'image.tag: "first" -> "second"' in reader.run(INSTALL, "install --image", changes={"TAG": "second"})
+    assert "those already installed" in reader.run_prose(INSTALL, "hamgr install")
     cluster.await_whole(1)
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:second"}
     assert reader.run_prose(INSTALL, "hamgr version").count(__version__) == 3

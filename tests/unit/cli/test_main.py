@@ -44,7 +44,7 @@ def test_every_verb_can_be_loaded_and_says_what_it_does(verb, capsys):
         (["stats"], 64, "there is no command 'stats' (did you mean 'status'?)"),
         (["status", "--colour"], 64, "No such option '--colour'"),
         (["move", "db"], 64, "Missing argument 'NODE'"),
-        (["status"], 78, "no etcd endpoint is known: set HAMGR_ETCD_ENDPOINTS"),
+        (["status"], 78, "no kubeconfig found. Set KUBECONFIG, as for kubectl."),
         (["--config", "gone.yaml", "status"], 66, "the settings file gone.yaml cannot be read"),
         (["verify", "gone.yaml"], 66, "the cluster file gone.yaml cannot be read: No such file"),
         (
@@ -260,4 +260,4 @@ def test_help_fits_one_screen_with_the_commands_for_protected_workloads(capsys):
     shown = capsys.readouterr().out
     verbs, _, rest = shown.partition("Protect workloads:\n")[2].partition("\n\n")
     assert [line.split()[0] for line in verbs.splitlines()][:3] == ["doctor", "protect", "status"]
-    assert (len(verbs.splitlines()), len(shown.splitlines()) <= 40, "--help-all" in rest) == (16, True, True)
+    assert (len(verbs.splitlines()), len(shown.splitlines()) <= 40, "--help-all" in rest) == (17, True, True)

@@ -48,6 +48,7 @@ WITHOUT_DOCUMENT += (
     "unreplicate",
     "post-render",
     "setup",
+    "install",
     "switch-profile",
     "relay",
     "compact-etcd",

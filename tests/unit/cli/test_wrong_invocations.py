@@ -96,7 +96,9 @@ TABLE = (
         "wrong.yaml:4:21: resources[0].agent: there is no agent 'mariabd' (did you mean 'mariadb'?)",
     ),
     ("--config wrong.yaml status", CONFIG, "wrong.yaml names no etcd endpoint: add `etcd: {endpoints:"),
-    ("status", CONFIG, "no etcd endpoint is known: set HAMGR_ETCD_ENDPOINTS=https://HOST:2379"),
+    ("status", CONFIG, "hamgr: no kubeconfig found. Set KUBECONFIG, as for kubectl."),
+    ("doctor", CONFIG, "hamgr: no kubeconfig found. Set KUBECONFIG, as for kubectl."),
+    ("install --image hamgr", USAGE, "'hamgr' is not an image with a tag"),
     ("agents mariabd", NO_OBJECT, "there is no agent 'mariabd': did you mean mariadb?"),
 )
 

@@ -21,5 +21,5 @@ def test_under_systemd_a_missing_right_is_granted_without_the_chart(monkeypatch)
 def test_with_the_chart_a_missing_right_is_granted_in_the_values_file(monkeypatch):
     monkeypatch.setenv("HAMGR_RELEASE", "hamgr")
     assert advise_namespaces(["billing"]) == (
-        "Add billing to `namespaces` in your values file, and repeat the Helm command"
+        "Add billing to `namespaces` in your values file, and repeat the install command"
     )

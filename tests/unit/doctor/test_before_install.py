@@ -192,7 +192,7 @@ def test_a_hamgr_that_is_down_in_another_namespace_is_not_called_absent_and_keep
     install(world, namespaces=["old"], powerFence="secret/keys")
     code, report, _ = run("doctor")
     assert (code, "installed in namespace ha, but cannot be asked" in report) == (69, True)
-    assert "Copy those that differ into your values file, and repeat the Helm command" in report
+    assert "Copy those that differ into your values file, and repeat the install command" in report
     kept = {"profile": "etcd", "protectOnly": False, "namespaces": ["old", "default"], "powerFence": "secret/keys"}
     assert read_report(run)["values"] | kept == read_report(run)["values"]
     assert "add --hamgr-namespace ha" in run("doctor --hamgr-namespace hamgr-system")[1]
@@ -264,7 +264,7 @@ def test_a_user_who_cannot_see_an_install_is_not_told_that_there_is_none(world, 
 
 def test_the_remedy_for_a_namespace_changes_the_values_file(monkeypatch):
     monkeypatch.setenv("HAMGR_RELEASE", "guard")
-    assert advise_namespaces(["shop"]) == "Add shop to `namespaces` in your values file, and repeat the Helm command"
+    assert advise_namespaces(["shop"]) == "Add shop to `namespaces` in your values file, and repeat the install command"
     assert advise_namespaces(["a", "b"], "protectOnly=false").startswith(
         "Set `protectOnly: false` and add a, b to `namespaces` in your values file"
     )
@@ -335,7 +335,7 @@ def test_on_a_terminal_the_doctor_leads_with_the_verdict_and_names_the_next_step
     code, report, _ = run("doctor")
     verdict, state, next_step = report.splitlines()
     assert (code, verdict) == (105, f"{DB} could fail over.")
-    assert ("not installed" in state, "doctor --values" in next_step) == (True, True)
+    assert ("not installed" in state, "hamgr install" in next_step) == (True, True)
 
 
 def test_on_a_terminal_a_hamgr_that_does_not_run_gets_no_good_verdict(world, run, monkeypatch):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import ssl
 
 import pytest
 from urllib3.exceptions import ProtocolError
@@ -42,9 +41,3 @@ def test_what_an_admission_policy_denies_is_no_malformed_object(message: str, ex
     status = {"kind": "Status", "reason": "Invalid", "code": 422, "message": message}
     error = from_status(422, json.dumps(status).encode(), {}, "POST /api/v1/namespaces/default/pods", "https://api")
     assert type(error) is expected
-
-
-def test_a_certificate_that_only_strict_checks_refuse_is_explained():
-    error = ssl.SSLCertVerificationError("certificate verify failed")
-    error.verify_code, error.verify_message = 85, "Missing Authority Key Identifier"
-    assert "install hamgr with Python 3.11 or 3.12" in from_failure(error, "GET /", "https://api", 1.0).message

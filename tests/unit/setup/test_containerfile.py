@@ -1,8 +1,8 @@
 """The Containerfile describes the image that `make image` builds and the tests run."""
 
 import json
+import re
 import subprocess
-import tomllib
 from pathlib import Path
 
 from hamgr_sandbox.oci.recipes import RECIPES
@@ -12,8 +12,8 @@ ROOT = Path(__file__).parents[3]
 
 def test_python_user_and_entrypoint_agree():
     text, recipe = (ROOT / "Containerfile").read_text(), RECIPES["hamgr"]
-    oldest = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["requires-python"].removeprefix(">=")
-    assert f"ARG PYTHON=python:{oldest}-" in text
+    python = re.search(r"ARG PYTHON=python:([\d.]+)-", text)[1]
+    assert python in re.search(r"\$\(or \$\(PYTHONS\),([^)]+)\)", (ROOT / "Makefile").read_text())[1].split()
     assert f"USER {recipe.user}\nENTRYPOINT {json.dumps(recipe.entrypoint)}" in text
     assert f"nonroot:x:{recipe.user}::/:/bin/sh >> /etc/passwd" in text
 

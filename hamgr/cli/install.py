@@ -1,0 +1,160 @@
+"""`hamgr install`: installs or upgrades the chart from a values file, which it writes the first time."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+
+import click
+import yaml
+
+from hamgr import __version__
+from hamgr.api.exits import Exit
+from hamgr.cli.absence import find_pod_problems, open_preview
+from hamgr.cli.connection import Target, find_own_namespace, target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.helm import Release, require_helm
+from hamgr.cli.helm_values import render_values
+from hamgr.cli.kubectl_words import given_namespace
+from hamgr.cli.kubernetes import open_as_user
+from hamgr.cli.leader_client import confirm
+from hamgr.cli.param_types import Span
+from hamgr.cli.render.grants import list_grants
+from hamgr.cli.screen import fitted
+from hamgr.cli.values_file import (
+    list_differences,
+    parse_values,
+    read_image,
+    require_own_values,
+    set_image,
+    split_image,
+)
+from hamgr.cluster.profile_choice import ETCD
+from hamgr.doctor.values import suggest_values
+from hamgr.files import read_text_file
+from hamgr.kube.errors import NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.install import DEFAULT_RELEASE, Install, find_install, read_given_values
+from hamgr.kube.objects import Obj
+
+_HEADER = "# hamgr's Helm values. After a change, apply them with `kubectl hamgr install`.\n"
+
+
+def _parse_image(_ctx: click.Context, _option: click.Parameter, reference: str | None) -> dict[str, str]:
+    try:
+        return {} if reference is None else split_image(reference)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from None
+
+
+@click.command()
+@click.option("--image", metavar="REGISTRY/hamgr:TAG", callback=_parse_image, help="The image that you have built.")
+@click.option(
+    "-f",
+    "--values",
+    "path",
+    type=click.Path(path_type=Path, readable=False),
+    default="values.yaml",
+    show_default=True,
+    help="The values file. It is created if it is missing.",
+)
+@click.option("--timeout", type=Span(), default="2min", show_default=True, help="How long Helm waits for the pods.")
+@click.option("--dry-run", is_flag=True, help="Only show the rights and the changes. Write no file.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+@click.pass_context
+def install(
+    ctx: click.Context, /, *, image: dict[str, str], path: Path, timeout: float, dry_run: bool, yes: bool
+) -> int:
+    """Install or upgrade hamgr with Helm. It shows the rights that it grants, and asks first.
+
+    Without a values file, it writes one with the doctor's values, or with those of the installed release. --image is
+    written into that file too. To change a value, edit the file and repeat the command.
+    """
+    require_helm()
+    where, on_disk = target(ctx), _read_if_present(path)
+    with open_as_user(where) as kube:
+        place, installed = _find_release(kube, where)
+        text = _suggest_file(kube, where, installed) if on_disk is None else on_disk
+        config, server = kube.config, kube.server
+    if on_disk is not None and parse_values(text, path) != installed:
+        require_own_values(parse_values(text, path), path)
+    text = set_image(text, image, path) if image else text
+    values = parse_values(text, path)
+    if not read_image(values).get("repository"):
+        raise click.UsageError(f"--image is needed, because {path} names no image", ctx)
+    if on_disk is None and not dry_run:
+        _write(path, text)
+        on_disk = text
+        click.echo(f"Wrote {path} with the {'doctor' if installed is None else 'installed release'}'s values.")
+
+    release = Release(config, place, text)
+    click.echo(fitted("\n".join(list_grants(release.render(), place.namespace))))
+    if installed is not None:
+        _show_differences(installed, values)
+    if dry_run:
+        return Exit.OK
+    deed = "Install" if installed is None else "Upgrade to"
+    confirm(f"{deed} hamgr {__version__} in namespace {place.namespace} of {server}?", yes)
+    if _read_if_present(path) != on_disk:
+        raise CommandError(f"{path} has changed since it was shown: repeat the command")
+    if text != on_disk:
+        _write(path, text)
+    if not release.apply(timeout):
+        causes = "".join(f"{each}.\n" for each in find_pod_problems(where))
+        raise CommandError(f"Helm has failed.\n{causes}Correct {path} or --image, and repeat the command")
+    return Exit.OK
+
+
+def _find_release(kube: Kube, where: Target) -> tuple[Install, Obj | None]:
+    """Return where to install, and the values that a release there was given."""
+    namespace, found = find_own_namespace(where), find_install(kube)
+    if given_namespace() not in ("", namespace):
+        raise CommandError("-n names a workload's namespace: choose hamgr's own with --hamgr-namespace", Exit.USAGE)
+    if found is None:
+        return Install(namespace, DEFAULT_RELEASE), None
+    if not found.release:
+        raise CommandError(
+            f"hamgr is installed in namespace {found.namespace}, but not by Helm: upgrade it in the way that it was "
+            "installed, as with Argo CD or its manifests"
+        )
+    if found.namespace != namespace:
+        raise CommandError(f"hamgr is already installed in namespace {found.namespace}, and a cluster takes only one")
+    with suppress(NotFound):  # its namespace was deleted
+        return found, read_given_values(kube, found)
+    return found, None
+
+
+def _suggest_file(kube: Kube, where: Target, installed: Obj | None) -> str:
+    """The doctor's values would take the alerts and every other choice away from an installed release."""
+    if installed is not None:
+        return _HEADER + yaml.safe_dump({"profile": ETCD} | installed, sort_keys=False, allow_unicode=True)
+    preview = open_preview(kube, where)
+    candidates = preview.diagnose(with_dry_runs=False).candidates
+    if preview.blindness:
+        raise CommandError(f"cannot suggest Helm values: {preview.blindness}", Exit.NO_PERMISSION)
+    return f"{_HEADER}{render_values(suggest_values(kube, candidates))}\n"
+
+
+def _show_differences(installed: Obj, values: Obj) -> None:
+    lines = [f"  {line}" for line in list_differences(installed, values)]
+    title = "These values differ from the installed release:" if lines else "The values are those already installed."
+    click.echo(fitted("\n".join((title, *lines))))
+
+
+def _read_if_present(path: Path) -> str | None:
+    try:
+        return read_text_file(path)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise CommandError(f"{path} cannot be read: {error.strerror}", Exit.NO_INPUT) from None
+
+
+def _write(path: Path, text: str) -> None:
+    """A new file is private, because webhooks' addresses go into it."""
+    try:
+        with open(path, "w", encoding="utf-8", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.write(text)
+    except OSError as error:
+        raise CommandError(f"cannot write {path}: {error.strerror}", Exit.NO_INPUT) from None

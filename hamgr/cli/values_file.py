@@ -1,0 +1,123 @@
+"""The values file of an install: recognizes it, sets its image, and compares it with a release."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from hamgr.api.exits import Exit
+from hamgr.api.status import some_of
+from hamgr.cli.exits import CommandError
+from hamgr.cli.helm import find_chart
+from hamgr.kube.objects import Obj
+from hamgr.masking import Mask, hide_url_tokens
+from hamgr.nesting import compose_yaml, load_json, load_yaml
+
+_OWN_KEYS = {"profile", "protectOnly", "namespaces", "protectAllNamespaces", "resetConnections", "fencing"}
+"""Most charts have keys such as `image` and `resources`, so those do not tell whose file it is."""
+_IMAGE = re.compile(r"(?P<repository>[a-zA-Z0-9][\w.:/\[\]-]*?)(:(?P<tag>\w[\w.-]*))?(?P<digest>@sha256:[0-9a-f]{64})?")
+
+
+def parse_values(text: str, path: Path) -> Obj:
+    """Raises CommandError."""
+    try:
+        values = load_yaml(text)
+    except (yaml.YAMLError, ValueError) as error:
+        mark = getattr(error, "problem_mark", None)  # the error's own text quotes the line, which may hold a token
+        problem = f"line {mark.line + 1}: {getattr(error, 'problem', '')}" if mark else str(error)
+        raise CommandError(f"{path} is not valid YAML: {problem}", Exit.CONFIG) from None
+    return values if isinstance(values, dict) else {}
+
+
+def require_own_values(values: Obj, path: Path) -> None:
+    """Raises CommandError for the values of another chart."""
+    known = load_json((find_chart() / "files/values.schema.json").read_bytes())["properties"]
+    if unknown := [str(key) for key in values if key not in known]:
+        why = f"hamgr's chart has no value {some_of(unknown)}"
+    elif not values.keys() & _OWN_KEYS:
+        why = "it sets neither `profile` nor `namespaces`"
+    else:
+        return
+    raise CommandError(
+        f"{path} is not hamgr's values file: {why}. Correct it, or name another file with --values", Exit.CONFIG
+    )
+
+
+def split_image(reference: str) -> dict[str, str]:
+    """Return the chart's values for an image. A digest stays in `repository`. Raises ValueError."""
+    found = _IMAGE.fullmatch(reference)
+    if found is None or "://" in reference or not (found["tag"] or found["digest"]):
+        raise ValueError(f"{reference!r} is not an image with a tag: write it as REGISTRY/hamgr:TAG")
+    if found["digest"]:
+        return {"repository": reference, "tag": ""}
+    return {"repository": found["repository"], "tag": found["tag"]}
+
+
+def read_image(values: Obj) -> Obj:
+    return values["image"] if isinstance(values.get("image"), dict) else {}
+
+
+def set_image(text: str, image: dict[str, str], path: Path) -> str:
+    """Return the text with this image, and with its comments and other values as they were. Raises CommandError."""
+    values = parse_values(text, path)
+    wanted = values | {"image": read_image(values) | image}
+    if wanted == values:
+        return text
+    try:
+        for key, value in reversed(image.items()):  # a new key goes before the others
+            text = _set_image_key(text, key, json.dumps(value))
+        if load_yaml(text) == wanted:
+            return text
+    except yaml.YAMLError:
+        pass  # as with an anchor on the replaced value
+    raise CommandError(f"cannot edit `image` in {path}: set it there yourself, and leave out --image", Exit.CONFIG)
+
+
+def _set_image_key(text: str, key: str, value: str) -> str:
+    image = _find_child(compose_yaml(text), "image")
+    if image is None:
+        return f"{text.rstrip()}\nimage:\n  {key}: {value}\n"
+    if not isinstance(image, yaml.MappingNode) or not image.value:
+        return _replace_node(text, image, f"{{{key}: {value}}}")
+    if (old := _find_child(image, key)) is not None:
+        return _replace_node(text, old, value)
+    first = image.value[0][0].start_mark
+    separator = ", " if image.flow_style else "\n" + " " * first.column
+    return f"{text[: first.index]}{key}: {value}{separator}{text[first.index :]}"
+
+
+def _find_child(mapping: Any, name: str) -> Any:
+    """Of a key that stands twice, Helm takes the last."""
+    return {key.value: value for key, value in mapping.value}.get(name)
+
+
+def _replace_node(text: str, node: Any, value: str) -> str:
+    return f"{text[: node.start_mark.index].rstrip(' ')} {value}{text[node.end_mark.index :]}"
+
+
+def list_differences(installed: Obj, wanted: Obj) -> Iterator[str]:
+    """Yield a line for each value that changes, without passwords or the tokens in URLs."""
+    before, after = dict(_flatten(installed)), dict(_flatten(wanted))
+    for path in dict.fromkeys((*before, *after)):
+        if before.get(path) != after.get(path):
+            old, new = (_format_value(path, side.get(path)) for side in (before, after))
+            yield f"{path}: {old} -> {new}" if old != new else f"{path}: a secret in it changes"
+
+
+def _flatten(values: Obj, prefix: str = "") -> Iterator[tuple[str, object]]:
+    for key, value in values.items():
+        if isinstance(value, dict):
+            yield from _flatten(value, f"{prefix}{key}.")
+        else:
+            yield f"{prefix}{key}", value
+
+
+def _format_value(path: str, value: object) -> str:
+    if value is None:
+        return "(the default)"
+    return hide_url_tokens(json.dumps(Mask().document(value, path), default=str, ensure_ascii=False, sort_keys=True))

@@ -1,0 +1,24 @@
+"""TLS clients that accept the same certificates on every version of Python.
+
+Python 3.13 turns on OpenSSL's strict checks, which refuse certificates without key identifiers or a key usage. Many
+private authorities issue those, and kubectl and etcdctl accept them. The chain and the host name are always verified.
+"""
+
+from __future__ import annotations
+
+import ssl
+from os import PathLike
+
+
+def make_client_context(cafile: str | PathLike[str] | None = None) -> ssl.SSLContext:
+    """cafile: the only authorities to trust; None: the system's. Raises OSError."""
+    context = ssl.create_default_context(cafile=cafile)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def relax_urllib3() -> None:
+    """Do the same for the contexts that urllib3 makes for each connection. Its pools have no option for that."""
+    from urllib3.util import ssl_
+
+    vars(ssl_)["VERIFY_X509_STRICT"] = ssl.VERIFY_DEFAULT

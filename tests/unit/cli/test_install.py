@@ -1,0 +1,217 @@
+"""`hamgr install` against the stand-in API server, with a `helm` that records how it was called."""
+
+import base64
+import gzip
+import json
+import os
+import stat
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+from fixtures.light_store import HOME, light_stores
+
+from hamgr.cli.exits import CommandError
+from hamgr.cli.kubectl import main
+from hamgr.cli.render.grants import list_grants
+from hamgr.cli.values_file import list_differences, set_image, split_image
+from hamgr.kube import install
+from hamgr.kube.objects import SECRET
+
+ROOT = Path(__file__).parents[3]
+MANIFESTS = ROOT / "config/kubernetes/hamgr.yaml"
+IMAGE = "registry.example:5000/hamgr:1.10"
+IMAGE_VALUES = {"repository": "registry.example:5000/hamgr", "tag": "1.10"}
+ALERTS = [{"id": "chat", "webhook": "https://chat.example/hook/t0ken"}]
+HELM = f"""#!{sys.executable}
+import json, os, sys
+call = {{"arguments": sys.argv[1:], "values": sys.stdin.read(), "env": dict(os.environ)}}
+print(json.dumps(call), file=open("helm.log", "a"))
+if "--dry-run=server" in sys.argv:
+    print(json.dumps({{"manifest": open({str(MANIFESTS)!r}).read()}}))
+sys.exit(os.environ.get("FAIL_AT") in sys.argv and "Error: it went wrong")
+"""
+
+
+class Desk:
+    def __init__(self, stores, capsys, monkeypatch):
+        self.stores, self._capsys, self._monkeypatch = stores, capsys, monkeypatch
+        self.file = Path("values.yaml")
+
+    def run(self, *words):
+        code = main(["install", f"--kubeconfig={self.stores.kubeconfig}", *words])
+        return code, "".join(self._capsys.readouterr())
+
+    def list_installs(self):
+        log = Path("helm.log")
+        calls = map(json.loads, log.read_text().splitlines() if log.exists() else ())
+        return [call for call in calls if "--dry-run=server" not in call["arguments"]]
+
+    def add_release(self, values, name="guard"):
+        for module in ("kubectl", "install"):
+            self._monkeypatch.setattr(f"hamgr.cli.{module}.find_install", lambda _kube: install.Install(HOME, name))
+        record = gzip.compress(json.dumps({"chart": {"values": {"replicas": 0}}, "config": values}).encode())
+        labels = {"owner": "helm", "name": "guard", "status": "deployed", "version": "1"}
+        data = {"release": base64.b64encode(base64.b64encode(record)).decode()}
+        self.stores.kube.post(SECRET.collection(HOME), {"metadata": {"name": "v1", "labels": labels}, "data": data})
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("helm").write_text(HELM)
+    Path("helm").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}{os.defpath}")
+    with light_stores(tmp_path) as stores:
+        yield Desk(stores, capsys, monkeypatch)
+
+
+def test_it_writes_the_doctors_values_shows_the_rights_and_gives_helm_the_same_cluster(desk, monkeypatch):
+    monkeypatch.setenv("HELM_KUBECONTEXT", "production")
+    code, shown = desk.run("--image", IMAGE, "--context=test", "--hamgr-namespace=ha", "--yes")
+    assert code == 0, shown
+    assert "The ServiceAccount hamgrd may:" in shown
+    values = yaml.safe_load(desk.file.read_text())
+    assert (values["profile"], values["protectOnly"], values["image"]) == ("light", True, IMAGE_VALUES)
+    assert stat.S_IMODE(desk.file.stat().st_mode) == 0o600
+    (call,) = desk.list_installs()
+    assert call["arguments"][:4] == ["upgrade", "--install", "hamgr", str(ROOT / "config/chart")]
+    assert {"--kube-context=test", "--namespace=ha", "--wait"} <= set(call["arguments"])
+    assert call["values"] == desk.file.read_text()
+    assert (call["env"]["KUBECONFIG"], call["env"].get("HELM_KUBECONTEXT")) == (str(desk.stores.kubeconfig), None)
+
+
+def test_without_a_yes_a_new_file_stays_for_editing_and_an_old_one_keeps_its_image(desk):
+    assert desk.run("--image", IMAGE, "--dry-run")[0] == 0
+    assert not desk.file.exists()
+    assert desk.run("--image", IMAGE)[0] == 64
+    written = desk.file.read_text()
+    assert desk.run("--image", "other/hamgr:2")[0] == 64
+    assert (desk.file.read_text(), desk.list_installs()) == (written, [])
+    assert desk.run("--image", "other/hamgr:2", "--yes")[0] == 0
+    assert desk.file.read_text() == written.replace("registry.example:5000", "other").replace('"1.10"', '"2"')
+
+
+def test_an_upgrade_shows_what_the_file_would_change_without_secrets(desk):
+    desk.add_release({"profile": "light", "namespaces": ["shop", "billing"], "alerts": ALERTS, "image": IMAGE_VALUES})
+    desk.file.write_text("profile: light\nnamespaces: [shop]\n")
+    code, shown = desk.run("--image", IMAGE)
+    assert code == 64
+    assert 'namespaces: ["shop", "billing"] -> ["shop"]' in shown
+    assert 'alerts: [{"id": "chat", "webhook": "https://chat.example"}] -> (the default)' in shown
+    assert ("t0ken" in shown, "image." in shown) == (False, False)
+
+
+def test_an_upgrade_without_a_file_keeps_the_values_and_the_name_of_the_release(desk):
+    installed = {"profile": "etcd", "alerts": ALERTS, "image": {"repository": "old", "pullPolicy": "Always"}}
+    desk.add_release(installed)
+    assert desk.run("--image", IMAGE, "--yes")[0] == 0
+    (call,) = desk.list_installs()
+    assert call["arguments"][2] == "guard"
+    assert yaml.safe_load(call["values"]) == installed | {"image": IMAGE_VALUES | {"pullPolicy": "Always"}}
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ("replicaCount: 2\nprofile: web\n", "has no value replicaCount"),
+        ("image: {repository: shop}\nresources: {}\n", "is not hamgr's values file"),
+        ("", "is not hamgr's values file"),
+        ("- a\n", "is not hamgr's values file"),
+        ("profile: light\npingUrl: [https://ping.example/t0ken\n", "is not valid YAML: line 3"),
+    ],
+)
+def test_a_foreign_or_broken_file_is_refused_and_left_alone(desk, text, why):
+    desk.file.write_text(text)
+    code, shown = desk.run("--image", IMAGE, "--yes")
+    assert (code, why in shown, "t0ken" in shown) == (78, True, False)
+    assert (desk.file.read_text(), desk.list_installs()) == (text, [])
+
+
+def test_an_install_that_helm_does_not_own_is_refused(desk):
+    desk.add_release({}, name="")
+    code, shown = desk.run("--image", IMAGE, "--yes")
+    assert (code, "but not by Helm" in shown, desk.file.exists()) == (1, True, False)
+
+
+@pytest.mark.parametrize(
+    ("words", "why"), [((), "--image is needed"), (("--image", IMAGE, "-n", "default"), "with --hamgr-namespace")]
+)
+def test_wrong_options_write_nothing(desk, words, why):
+    code, shown = desk.run(*words, "--yes")
+    assert (code, why in shown, desk.file.exists()) == (64, True, False)
+
+
+@pytest.mark.parametrize(
+    ("option", "why"), [("--dry-run=server", "Helm refuses the install: it went wrong"), ("--wait", "Helm has failed")]
+)
+def test_a_failure_of_helm_is_a_failure(desk, monkeypatch, option, why):
+    monkeypatch.setenv("FAIL_AT", option)
+    code, shown = desk.run("--image", IMAGE, "--yes")
+    assert (code, why in shown) == (1, True)
+
+
+def test_a_missing_helm_is_named(desk, monkeypatch):
+    monkeypatch.setenv("PATH", "/nonexistent")
+    assert desk.run("--image", IMAGE) == (69, "hamgr: cannot find `helm` on the PATH: install Helm 3.14 or later\n")
+
+
+@pytest.mark.parametrize(
+    "image",
+    [
+        "",
+        "image:\n",
+        "image: {}\n",
+        "image: {pullPolicy: Always}\n",
+        'image: {repository: a, tag: "1"}\n',
+        "image:\n  # ours\n  repository: a  # a mirror\n  tag:\n",
+        "image:\n  pullSecrets:\n    - name: a\n",
+        "image: {tag: old}\nimage: {tag: newer}\n",
+    ],
+)
+def test_the_image_is_set_and_all_comments_stay(image):
+    before = f"# mine\nprofile: light\n{image}# next\nnamespaces: [shop]  # last"
+    after = set_image(before, IMAGE_VALUES, Path())
+    assert IMAGE_VALUES.items() <= yaml.safe_load(after)["image"].items()
+    assert after.count("#") == before.count("#")
+
+
+def test_an_image_that_another_value_refers_to_is_not_edited():
+    with pytest.raises(CommandError, match="set it there yourself"):
+        set_image("image: {tag: &v old}\nsite: *v\n", IMAGE_VALUES, Path())
+
+
+def test_a_digest_stays_in_the_repository_and_a_port_is_no_tag():
+    pinned = f"example/hamgr:1@sha256:{'a' * 64}"
+    assert split_image(pinned) == {"repository": pinned, "tag": ""}
+    for wrong in ("registry.example:5000/hamgr", "https://example/hamgr:1", "a b:1", ""):
+        with pytest.raises(ValueError, match="is not an image with a tag"):
+            split_image(wrong)
+
+
+def test_a_changed_secret_is_named_but_not_shown():
+    old, new = ({"pingUrl": f"https://ping.example/{token}"} for token in ("one", "two"))
+    assert list(list_differences(old, new)) == ["pingUrl: a secret in it changes"]
+
+
+def test_the_grants_are_those_of_bound_roles_and_of_pods_with_host_access():
+    def bind(role, namespace):
+        metadata = {"name": role, "namespace": namespace}
+        reference = {"kind": "ClusterRole", "name": role}
+        return {"kind": "RoleBinding", "metadata": metadata, "roleRef": reference, "subjects": [{"name": "hamgrd"}]}
+
+    rules = [{"resources": ["pods"], "verbs": ["delete", "get"]}, {"resources": ["secrets"], "verbs": ["list"]}]
+    pod = {"hostNetwork": True, "containers": [{"securityContext": {"runAsUser": 0}}]}
+    objects = [
+        {"kind": "ClusterRole", "metadata": {"name": "fence"}, "rules": rules},
+        {"kind": "Role", "metadata": {"name": "unbound"}, "rules": [{"resources": ["nodes"], "verbs": ["get"]}]},
+        *(bind("fence", "shop"), bind("fence", "billing"), bind("admin", "")),
+        {"kind": "DaemonSet", "metadata": {"name": "resetter"}, "spec": {"template": {"spec": pod}}},
+    ]
+    assert list(list_grants(objects, "ha")) == [
+        "The ServiceAccount hamgrd may:",
+        "  in namespace shop, billing: delete/read pods; read secrets",
+        "  in namespace ha: use ClusterRole admin",
+        "The pods of DaemonSet resetter get the host's network, the user root.",
+    ]
