@@ -204,6 +204,20 @@ def _warn_of_context(where: Target) -> Iterator[str]:
         yield "The printed commands use your current context. Switch it to this cluster before you paste one."
 
 
+def _examine(where: Target, file: Path | None = None, *, with_dry_runs: bool = True) -> _Report:
+    try:
+        return _examine_with_leader(where, file)
+    except Absence as absence:
+        if file:
+            raise
+        return _examine_alone(where, absence, with_dry_runs=with_dry_runs)
+
+
+def render_full_doctor(where: Target) -> str:
+    """Return the doctor's findings as `--full` prints them. Raises CommandError, StoreError."""
+    return "\n".join(_render(_examine(where), where))
+
+
 @click.command()
 @click.option("-f", "--file", type=click.Path(path_type=Path, readable=False), help="Check this cluster file instead.")
 @click.option(
@@ -228,12 +242,7 @@ def doctor(
     where = target(ctx) or Target()
     if file and only_values:
         raise click.UsageError("--file and --values cannot be combined: choose one", ctx)
-    try:
-        report = _examine_with_leader(where, file)
-    except Absence as absence:
-        if file:
-            raise
-        report = _examine_alone(where, absence, with_dry_runs=not only_values)
+    report = _examine(where, file, with_dry_runs=not only_values)
     values, values_file = None, ""
     try:
         if only_values or (where.open is not None and not file):

@@ -1,4 +1,4 @@
-"""`hamgr report`: all that is on record in one archive, for a bug report or an auditor, without secrets."""
+"""`hamgr report`: all that is on record in one archive, for a support ticket or an auditor, without secrets."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ import socket
 import subprocess
 import tarfile
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -29,8 +29,11 @@ from hamgr.api.incidents import incidents
 from hamgr.api.requests import ListSnapshots
 from hamgr.api.status import complete
 from hamgr.cib.fence_parameters import is_secret
-from hamgr.cli.connection import open_kube, open_store, target
+from hamgr.cli.cloud_facts import collect_cloud_facts
+from hamgr.cli.connection import Target, open_kube, open_store, target
+from hamgr.cli.doctor import render_full_doctor
 from hamgr.cli.exits import CommandError
+from hamgr.cli.incident import read_incidents
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
@@ -40,6 +43,8 @@ from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event
 from hamgr.cli.render.incident import render_incident
 from hamgr.cli.render.status import render_status
+from hamgr.cli.render.ticket import render_kubernetes_events, render_ticket
+from hamgr.cli.report_mask import ReportMask, mask_variables
 from hamgr.cluster.state import TEMPLATES
 from hamgr.fencing.fencer.history import FENCES, records_of
 from hamgr.fencing.fencer.status_view import as_status
@@ -104,12 +109,13 @@ class Report:
 def report(ctx: click.Context, since: float | None, file: Path | None, output: str) -> int:
     """Collect logs and records in one archive, without secrets.
 
-    It is for a bug report or an auditor: status, incidents, events, fences, the cluster file with its history, what
-    operators have requested, snapshots for `hamgr simulate`, versions, and the logs of all daemons that answer.
+    For a ticket with your cloud's support, it has the ids of disks and machines, Kubernetes' objects and Events, and
+    the CSI driver's logs. Run it soon: Events expire after an hour. For a bug report or an auditor, it has the doctor's
+    output, the status, incidents, fences, the cluster file with its history, snapshots and the daemons' logs.
     """
     store = open_store(target(ctx))
     try:
-        made = collect(store, since, lambda: open_kube(target(ctx)))
+        made = collect(store, since, target(ctx))
         cluster = store.config.cluster
     finally:
         store.close()
@@ -126,15 +132,17 @@ def report(ctx: click.Context, since: float | None, file: Path | None, output: s
     return Exit.OK
 
 
-def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> Report:
-    """Everything; what cannot be had is left out and named. connect: opens the API server, whose Secrets are masked."""
+def collect(store: Store, since: float | None, where: Target) -> Report:
+    """Everything; what cannot be had is left out and named."""
+    connect = partial(open_kube, where)
     kept = history(store)
     documents = _documents(kept)
     trouble = _read_secrets(connect, sorted({name for document in documents for name in secrets_named(document)}))
-    made = Report(mask_for(kept, _read_workload_passwords(store, connect)))
+    made = Report(ReportMask([*_list_secrets(kept), *_read_workload_passwords(store, connect)]))
     if trouble:
         made.missing.append(f"Kubernetes' Secrets, read to mask their values: {trouble}")
     parts: Sequence[tuple[str, Callable[[Store, float, Report], None]]] = (
+        ("Kubernetes' objects, Events and logs", partial(_kubernetes, connect)),
         ("the status", _status),
         ("events, incidents and fences", _events),
         ("the cluster file", lambda _store, _since, report: _configuration(kept, report)),
@@ -144,11 +152,12 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
         ("versions", _versions),
         ("the daemons' logs", _logs),
         ("this machine's journal", _journal),
+        ("the doctor's output", lambda _store, _since, report: report.text("doctor.txt", render_full_doctor(where))),
     )
     for what, part in parts:
         try:
             part(store, since or 0.0, made)
-        except (StoreError, CommandError, ValueError, OSError, subprocess.SubprocessError) as error:
+        except (StoreError, CommandError, KubeError, ValueError, OSError, subprocess.SubprocessError) as error:
             made.missing.append(f"{what}: {error}")
     return made
 
@@ -156,9 +165,13 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
 # --- secrets -----------------------------------------------------------------------------------------------------
 
 
-def mask_for(kept: Sequence[Revision], known: Iterable[str] = ()) -> Mask:
-    """Return a mask for the secrets of these cluster files, the Secrets that this process has read, and `known`."""
-    return Mask([*(value for document in _documents(kept) for value in secrets_of(document)), *READ.values(), *known])
+def mask_for(kept: Sequence[Revision]) -> Mask:
+    """Return a mask for the secrets of these cluster files, and the Secrets that this process has read."""
+    return Mask(_list_secrets(kept))
+
+
+def _list_secrets(kept: Sequence[Revision]) -> list[str]:
+    return [*(value for document in _documents(kept) for value in secrets_of(document)), *READ.values()]
 
 
 def _read_workload_passwords(store: Store, connect: Callable[[], Kube]) -> set[str]:
@@ -254,6 +267,19 @@ def private_parameters() -> frozenset[str]:
 # --- the parts ---------------------------------------------------------------------------------------------------
 
 
+def _kubernetes(connect: Callable[[], Kube], store: Store, since: float, made: Report) -> None:
+    nodes = {node for one in read_incidents(store) if seconds(one.ended) >= since for node in one.nodes}
+    with closing(connect()) as kube:
+        facts = collect_cloud_facts(kube, published(store), nodes, since)
+    made.missing += facts.missing
+    made.text("kubernetes/ticket.txt", render_ticket(facts.version, facts.objects, facts.driver_pods))
+    made.text("kubernetes/events.txt", render_kubernetes_events(facts.events))
+    for kind in facts.objects:
+        made.document(f"kubernetes/{kind.plural}.json", facts.select_fields(kind))
+    for name, log in facts.logs.items():
+        made.text(f"kubernetes/logs/{name}.log", log)
+
+
 def _status(store: Store, _since: float, made: Report) -> None:
     doc = published(store)
     made.document("status.json", complete(doc))
@@ -283,7 +309,7 @@ def _is_since(at: str, since: float) -> bool:
 def _configuration(kept: Sequence[Revision], made: Report) -> None:
     for revision in kept:
         name = f"config/revision-{revision.number:04d}.yaml"
-        made.text(name, revision.text)
+        made.text(name, mask_variables(revision.text))
         made.files[name] = _BARE_MASK.sub(r'\1"***"\2', made.files[name])  # so that it stays YAML
     about = [
         {key: value for key, value in asdict(one).items() if key in ("number", "by", "at", "file")} for one in kept
@@ -366,10 +392,11 @@ def _readme(made: Report, cluster: str, since: float | None) -> str:
     missing = "".join(f"- {made.mask(each)}\n" for each in made.missing) or "- nothing\n"
     return (
         f"hamgr {__version__}, cluster {cluster}, made {datetime.now(UTC):%F %T} UTC: {begins}.\n\nBegin with "
-        "incidents.txt and status.txt. Times are UTC.\n\nMasked as ***: values named like a password, token or key, "
-        "parameters that agents declare private,\nthose values wherever else they appear, private keys, bearer "
-        "tokens, passwords in URLs. Names of nodes,\nresources, users and addresses are included. Review the archive "
-        f"before you share it.\n\nNot included:\n{missing}"
+        "incidents.txt and status.txt. A cloud's support needs kubernetes/ticket.txt. Times are UTC.\n\nMasked as ***: "
+        "values named like a password, token or key, parameters that agents declare private,\nthose values wherever "
+        "else they appear, private keys, bearer tokens, passwords in URLs, the values of\ncontainers' variables, and "
+        "quotes from their logs and probes. Names of nodes, resources, users and\naddresses are included. Review the "
+        f"archive before you share it.\n\nNot included:\n{missing}"
     )
 
 

@@ -19,11 +19,11 @@ _ELECTS = re.compile(r"--?leader-election(=(true|t|1))?", re.IGNORECASE)
 def list_attachers(kube: Kube, node: str = "") -> list[Obj]:
     """Return those on one node, or on all. Raises KubeError."""
     pages = kube.pages(POD.collection(NAMESPACE), **({"field_selector": f"spec.nodeName={node}"} if node else {}))
-    return [pod for page in pages for pod in page.items if _list_containers(pod)]
+    return [pod for page in pages for pod in page.items if list_attacher_containers(pod)]
 
 
 def is_attacher(pod: Obj) -> bool:
-    return namespace_of(pod) == NAMESPACE and bool(_list_containers(pod))
+    return namespace_of(pod) == NAMESPACE and bool(list_attacher_containers(pod))
 
 
 def name_attacher(pod: Obj) -> str:
@@ -43,7 +43,7 @@ def find_lone_attachers(pods: Iterable[Obj]) -> dict[str, Obj]:
 def is_replaceable(pod: Obj) -> bool:
     """Return whether a controller would start it elsewhere, and a leader election keeps two from working at once."""
     owners = {owner.get("kind") for owner in listed_in(pod["metadata"], "ownerReferences")}
-    commands = ((*one.get("command", ()), *one.get("args", ())) for one in _list_containers(pod))
+    commands = ((*one.get("command", ()), *one.get("args", ())) for one in list_attacher_containers(pod))
     return bool(owners & {"ReplicaSet", "StatefulSet"}) and all(any(map(_ELECTS.fullmatch, c)) for c in commands)
 
 
@@ -54,12 +54,12 @@ def check_right_to_replace(kube: Kube) -> bool:
 
 def read_option(pod: Obj, name: str) -> str:
     """Return the value of the attacher's option --NAME, or ""."""
-    words = (word for one in _list_containers(pod) for word in (*one.get("command", ()), *one.get("args", ())))
+    words = (word for one in list_attacher_containers(pod) for word in (*one.get("command", ()), *one.get("args", ())))
     found = re.search(rf"(?:^| )--?{name}[= ](\S+)", " ".join(words))
     return found[1] if found else ""
 
 
-def _list_containers(pod: Obj) -> list[Obj]:
+def list_attacher_containers(pod: Obj) -> list[Obj]:
     return [
         one
         for one in listed_in(pod.get("spec") or {}, "containers")

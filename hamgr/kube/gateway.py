@@ -174,6 +174,10 @@ class Kube:
             READ.remember(path, found.get("data") or {})
         return found
 
+    def get_text(self, path: str, timeout_s: float, **params: str) -> str:
+        """GET what is no JSON, such as a container's log. It is asked for once, and nothing is masked."""
+        return self._send("GET", path, None, params, JSON, timeout_s).decode(errors="replace")
+
     def get_shared(self, path: str) -> Obj:
         """`get` for what many actions read at once, such as their Node. They get the same object: do not change it."""
         return self.get(path) if self._asks_alone() else self._gets.read(path, lambda: self.get(path))

@@ -57,6 +57,12 @@ def csi_node_ids(node: Mapping[str, Any]) -> dict[str, str]:
         return {}
 
 
+def machine_ids(node: Mapping[str, Any]) -> list[str]:
+    """Return the ids under which the cloud and its CSI drivers know the machine."""
+    ids = ((node.get("spec") or {}).get("providerID"), *csi_node_ids(node).values())
+    return [str(each) for each in dict.fromkeys(ids) if each]
+
+
 def back_at(node: Mapping[str, Any]) -> float | None:
     """When a node became Ready again, in seconds since 1970 by its own clock. None: it is not Ready, is so for the
     first time since it has joined, or does not say."""
