@@ -8,18 +8,19 @@ from hamgr.api.status import StatusDoc
 from hamgr.cli.change import difference
 from hamgr.cli.printed_steps import preview_patches
 from hamgr.cli.render.zones import explain_zone_losses
-from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, STATEFUL_SET, name_of
+from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, STATEFUL_SET, annotations_of, name_of
 from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.resources.adoption.pairing import PROTECTED
 from hamgr.resources.adoption.replicating import Replication
 from hamgr.resources.adoption.steps import Create, list_steps
 from hamgr.resources.adoption.workload import Workload
 from hamgr.resources.executor.sets import FORCED_SETTINGS, SCHEDULER_STAYS_OFF
 
 FAILOVERS = {
-    "disk": "loses no commit, but waits for the primary's disk to move, so it needs a second node in that zone.",
+    "disk": "loses no commit, but waits for the primary's disk to move to a second node in its zone.",
     "replica": "takes about 3 s and survives a zone, but can lose a commit that was cancelled with KILL.",
 }
+
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 _DETAILS = """\
 Each commit waits for the replica and a synced binary log (docs/reference/performance.md). All tables must be InnoDB.
@@ -51,7 +52,7 @@ def describe_details(replication: Replication) -> str:
 def describe_pair(replication: Replication, workload: Workload, *, has_manifest: bool) -> str:
     """Return what changes for the owner. has_manifest: False if Helm's post-renderer makes the edits."""
     if _is_conversion(replication):
-        edit = [_explain_manifest(replication)] if has_manifest else []
+        edit = [_explain_manifest(workload, "Afterwards")] if has_manifest else []
         return "\n".join([*_describe_conversion(replication, workload), *edit])
     if replication.is_moving_over:
         change = "Both instances restart, one after the other. Expected downtime: one switchover."
@@ -76,7 +77,7 @@ def summarize_pair(
     yield from explain_zone_losses(status, [replication.pairing.server])
     yield from (f"Warning: {each.text}" for each in status.findings if replication.pairing.has_part(each.resource))
     if has_manifest and _is_conversion(replication):
-        yield _explain_manifest(replication)
+        yield _explain_manifest(workload, "Now")
     yield f"To undo: hamgr unreplicate {workload.arguments}"
 
 
@@ -100,8 +101,8 @@ def _describe_conversion(replication: Replication, workload: Workload) -> Iterat
             "A drain needs --force."
         )
     days = replication.server_params.get("binlog_days")
-    logs = f" Both disks keep {days} days of binary logs." if days else ""
-    yield f"Write throughput can fall to a third.{logs} Only the database is copied, no other files."
+    logs = f" Binary logs expire after {days} days." if days else ""
+    yield f"Write throughput can fall to a third.{logs} Other files on the claim are not copied."
     for name, text in FAILOVERS.items():
         yield f"--failover {name}{' (chosen)' if name == replication.failover else ''} {text}"
 
@@ -113,9 +114,9 @@ def _name_services(replication: Replication, *, is_done: bool) -> str:
     return f"Writes: {writes if replication.write_services else none}. Reads: {new}Service {replication.read_service}."
 
 
-def _explain_manifest(replication: Replication) -> str:
-    label = f" Leave out the label {LABEL_PROTECT}." if replication.pairing.mode == PROTECTED else ""
+def _explain_manifest(workload: Workload, when: str) -> str:
+    has_label = f'"{LABEL_PROTECT}"' in annotations_of(workload.obj).get(_LAST_APPLIED, "")
     return (
-        f"Before you next apply your manifest, set `replicas: 0`, and add `{LABEL_ROLE}: {ROLE_ACTIVE}` to the "
-        f"Service's selector.{label}"
+        f"{when} your manifest needs `replicas: 0`, and `{LABEL_ROLE}: {ROLE_ACTIVE}` in the Service's selector."
+        + f" Remove its label {LABEL_PROTECT}." * has_label
     )

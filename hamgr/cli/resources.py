@@ -65,7 +65,8 @@ def restart(ctx: click.Context, /, resource: str, anyway: bool, output: str, wai
         if wait_s is not None:
             from hamgr.cli.rolling_restart import await_restart  # it imports the planner
 
-            await_restart(store, resource, wait_s)
+            if await_restart(store, resource, wait_s) and output == TEXT:
+                click.echo("All servers have restarted.")
     return Exit.OK
 
 

@@ -22,8 +22,11 @@ from hamgr.store.store import Store
 _LOOK_S = 1.0
 
 
-def await_restart(store: Store, resource: str, timeout_s: float) -> None:
-    """Return once every server has restarted and the replicas are in sync. Raises CommandError, StoreError."""
+def await_restart(store: Store, resource: str, timeout_s: float) -> bool:
+    """Wait until every server has restarted and the replicas are in sync. Return whether the resource is a set.
+
+    Raises CommandError, StoreError.
+    """
     deadline, told = time.monotonic() + timeout_s, ""
     until_rest(store, timeout_s)
     servers = _list_servers(read_live(store), resource)
@@ -38,6 +41,7 @@ def await_restart(store: Store, resource: str, timeout_s: float) -> None:
     for server in servers:
         for why in list_rejections(store, server).values():
             raise StartFailed(f"the new template did not start, so the previous one runs: {why}")
+    return bool(servers)
 
 
 def list_rejections(store: Store, server: str) -> dict[str, str]:

@@ -43,7 +43,7 @@ class PairCluster(ProtectedCluster):
         self.kubectl("create", "namespace", "shop")
         self.kubectl("create", "secret", "generic", "mariadb", SHOP, f"--from-literal=root-password={self.password}")
         self.kubectl("apply", SHOP, "--filename=-", stdin=MANIFEST)
-        return ["--set=namespaces={shop}"]
+        return ["--set=namespaces={shop},protectOnly=true"]
 
     def connect(self, answer_s=ANSWER_TIMEOUT_S):
         self._address = self._address or self.sandbox.load_balancer_address("mariadb", "shop")
@@ -111,9 +111,10 @@ def cluster(tmp_path_factory):
         made.await_hamgr()
         made.until(lambda: made.sandbox.load_balancer_address("mariadb", "shop"))
         made.run_plugin("protect", DATABASE, SHOP, "--yes")
+        made.install("--set=profile=light,namespaces={shop},protectOnly=false", "--wait")
+        made.await_whole(1)
         made.query(*CREATE, "CREATE DATABASE shop", f"CREATE TABLE {ORDERS} LIKE {Writer.TABLE}")
         yield made
-        print(made.run_plugin("events", "-n", "300", check=False))
 
 
 @pytest.fixture(scope="module")
@@ -144,10 +145,9 @@ def audit(cluster, orders, journal):
 def test_replicate_says_little_and_the_manifest_passes_with_the_edits_that_it_names(cluster, reader):
     shown = reader.run(PAGE, "hamgr replicate", changes={"-n shop": "-n shop --same-zone"})
     preview = shown.partition("[y/N]")[0]
-    assert len(preview.splitlines()) <= 15, "with its warning, on 120 columns"
+    assert len(preview.splitlines()) <= 11, "with its warning, on 120 columns"
     assert "cluster file" not in shown
     cluster.await_pair()
-    assert re.search(rf"{DATABASE} .*in sync", reader.run(PAGE, "hamgr status"))
     assert cluster.ask_both("SELECT @@binlog_expire_logs_seconds DIV 86400") == [["10"], ["10"]]
 
     before = cluster.list_server_uids()
@@ -158,6 +158,11 @@ def test_replicate_says_little_and_the_manifest_passes_with_the_edits_that_it_na
     service["spec"]["selector"]["hamgr.io/role"] = "active"
     cluster.kubectl("apply", SHOP, "--filename=-", stdin=yaml.safe_dump_all([claim, deployment, service]))
     assert cluster.list_server_uids() == before
+
+
+def test_the_status_shows_the_pair_in_one_row(cluster, reader):
+    cluster.await_pair()
+    assert re.search(rf"{DATABASE} .*in sync", reader.run(PAGE, "hamgr status"))
 
 
 def test_an_earlier_pair_gets_its_service_for_reads_without_a_restart(cluster, reader):
@@ -205,9 +210,10 @@ def test_a_wrong_setting_is_refused_or_undone_and_the_primary_keeps_running(clus
     assert uid_of(primary) in cluster.list_server_uids()
 
 
-def test_both_servers_have_a_setting_when_the_command_returns(cluster, reader):
+def test_both_servers_have_a_setting_and_an_image_when_the_command_returns(cluster, reader):
     cluster.await_pair()
-    reader.run(PAGE, "hamgr set")
+    reader.run(PAGE, "hamgr set", changes={"=500": "=500 image=mariadb:10.11.19"})
+    assert [pod["spec"]["containers"][0]["image"] for pod in cluster.list_servers()] == ["mariadb:10.11.19"] * 2
     assert cluster.ask_both("SELECT @@max_connections") == [["500"], ["500"]]
 
 

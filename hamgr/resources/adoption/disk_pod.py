@@ -17,7 +17,7 @@ from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.resources.executor.succession import GtidState
 
-INSPECT, RECOVER = "inspect", "recover"
+INSPECT, RECOVER, DROP_ACCOUNT = "inspect", "recover", "clean"
 _LABEL_TASK = "hamgr.io/disk-task"
 _REPORT = re.compile(r"^hamgr-report (.*)", re.MULTILINE)
 _OF_THE_SERVER = ("name", "image", "imagePullPolicy", "securityContext", "volumeMounts", "envFrom", "resources")
@@ -93,12 +93,13 @@ def run_disk_pod(handover: Handover, pod: Obj) -> DiskReport:
     """
     kube, metadata, claim = handover.kube, pod["metadata"], handover.workload.claims[0]
     path, task = POD.path(metadata["name"], metadata["namespace"]), metadata["labels"][_LABEL_TASK]
+    work = "drop hamgr's account" if task == DROP_ACCOUNT else f"{task} claim {claim}"
     container, ended = pod["spec"]["containers"][0]["name"], list[str]()
 
     def find_unfinished() -> str:
         status = kube.get(path).get("status") or {}
         ended.extend(_list_endings(status, container))
-        return "" if ended else f"pod {metadata['name']} to {task} claim {claim}{_explain_wait(status)}"
+        return "" if ended else f"pod {metadata['name']} to {work}{_explain_wait(status)}"
 
     def find_undeleted(*, spares_recovery: bool = False) -> str:
         try:
@@ -122,7 +123,7 @@ def run_disk_pod(handover: Handover, pod: Obj) -> DiskReport:
         raise
     handover.wait(find_undeleted)
     if (report := DiskReport.parse(ended[0])) is None:
-        raise AdoptionError(f"cannot {task} claim {claim}: {ended[0].strip()}")
+        raise AdoptionError(f"cannot {work}: {ended[0].strip()}")
     return report
 
 

@@ -10,7 +10,7 @@ from hamgr.clusterfile.edit import set_value
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.objects import SECRET, Obj, is_terminating, labels_of, listed_in
 from hamgr.kube.pods import address_of, is_ready
-from hamgr.resources.adoption.disk_pod import make_disk_pod, run_disk_pod
+from hamgr.resources.adoption.disk_pod import DROP_ACCOUNT, make_disk_pod, run_disk_pod
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import ClusterText, Leader
 from hamgr.resources.adoption.pair import Pair
@@ -93,7 +93,7 @@ def _drop_account(single: Handover, pairing: Pairing) -> None:
 
 def _make_client_pod(single: Handover, pairing: Pairing, host: str) -> Obj:
     """Return a pod with the server's image and without its disk. The command may not reach the pods' network."""
-    pod = make_disk_pod(single.workload, pairing.kept.get("container", ""), "clean")
+    pod = make_disk_pod(single.workload, pairing.kept.get("container", ""), DROP_ACCOUNT)
     (server,) = pod["spec"]["containers"]
     port = pairing.kept.get("sql_port") or pairing.login.get("sql_port") or "3306"
     password = {"secretKeyRef": {"name": pairing.keys_name, "key": "password"}}

@@ -151,7 +151,7 @@ class Pair:
         if held := next((each.text for each in own if each.code == "promotion-waits"), refused):
             return f"a promotion ({held})"
         causes = (f" ({each.text})" for each in found if each.code == "waits")
-        return f"hamgr to start {first}{next(causes, '')}"
+        return f"hamgr to start the primary{next(causes, '')}"
 
     def find_unstarted(self, resource: str) -> str:
         leaves = self.leader.read_status().leaves()
@@ -171,7 +171,7 @@ class Pair:
                 )
             if leaf.role != "Promoted" and not is_in_step(leaf.id, there):
                 waits = (each.text for each in status.findings if each.resource == leaf.id)
-                return f"the replica {leaf.id}: {leaf.note or next(waits, 'it is starting')}"
+                return f"the replica: {leaf.note or next(waits, 'it is starting')}"
         primaries = (leaf for leaf in self.list_servers(status) if leaf.role == "Promoted")
         is_covered = any(not attributes[leaf.nodes[0]].get(f"{ALONE}{leaf.id}") for leaf in primaries)
         return "" if is_covered else "the replica to acknowledge commits"

@@ -336,7 +336,8 @@ class Replication:
             diagnosis = diagnosis if self.after.text == guessed else self._leader.diagnose(self.after.text)
         self._refuse_obstacles(diagnosis, is_prepared=not (self._list_creations() or self.pair.find_unbound()))
         notes = (each for each in self._select(diagnosis) if each.code in ("agent-note", "set-needs-api-server"))
-        return [*warnings, *(each.text for each in notes if not number_of(each.resource))]
+        texts = (each.text for each in notes if not number_of(each.resource))
+        return [*warnings, *(text.replace(f" {self.pairing.server} ", f" {self._workload} ") for text in texts)]
 
     def guess_server(self, why: str) -> list[str]:
         """Rely on the template, because the server cannot be asked. Return the warnings."""
