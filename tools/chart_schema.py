@@ -170,7 +170,9 @@ _ALERT = {
         "A URL, or secret/NAME[/KEY] for a Secret in hamgr's namespace. The key defaults to url.",
     ),
     "path": matching(r"\w[-.\w]*|/.+", "a key of alertPrograms, or an absolute path", "A program to run instead."),
-    "select": sequence("What is sent. Default: all but attributes.", choice(get_args(Kind), "A kind of message.")),
+    "select": sequence(
+        "What is sent. Default: all but attributes and operations.", choice(get_args(Kind), "A kind of message.")
+    ),
     "select-attributes": sequence("Node attributes whose changes are sent.", plain("An attribute's name.")),
     "recipients": sequence("Each gets its own call.", plain("An address, or a mapping.", properties=_RECIPIENT)),
     **_ALERT_SETS,

@@ -9,8 +9,9 @@ from datetime import datetime
 from typing import Any
 
 from hamgr import __version__
-from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
+from hamgr.api.events import ADOPTED_DOWN, ADOPTED_UP, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import text_of
+from hamgr.api.part_names import name_once
 from hamgr.api.short_ids import shorten_ids
 from hamgr.cib.ocf import ExecStatus, Ocf, rc_text, status_text
 
@@ -25,6 +26,7 @@ CHAT_BYTES = 1800
 
 _LONGEST = 32_000  # characters of a variable; Linux takes 128 KiB of one
 _SELECTED_BY = {"node": "nodes", "fencing": "fencing", "resource": "resources", "attribute": "attributes"}
+_OUTAGE_CODES = (WORKLOAD_DOWN, WORKLOAD_UP, ADOPTED_DOWN, ADOPTED_UP)
 _PRESENT = ("member", "kubelet")
 _FRACTION = re.compile(r"%(0?\d*)N")
 # Where a mention, a tag or a labelled link begins. Some services read these even in plain text, and have no escape.
@@ -45,14 +47,16 @@ class Message:
     is_drill: bool = False
 
     @property
-    def selected_by(self) -> str:
-        """The word in an alert's `select` that is about it."""
-        return _SELECTED_BY.get(self.kind, self.kind)
+    def selected_by(self) -> set[str]:
+        """The words in an alert's `select` that each ask for it."""
+        if self.event.code == "operation" and self.event.data.get("workload"):
+            return {"operations", "resources"} if "summary" in self.event.data else {"operations"}
+        return {_SELECTED_BY.get(self.kind, self.kind)}
 
 
 def message_of(event: Event) -> Message | None:
     """What alerts tell of a recorded event; None: nobody is alerted of it."""
-    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP) or (event.code == WORKLOAD_STEP and _shows_fault(event)):
+    if event.code in _OUTAGE_CODES or (event.code == WORKLOAD_STEP and _shows_fault(event)):
         return _describe_workload(event)
     if event.code == PROTECTION:
         return Message(event, PROTECTION, {"rsc": event.resource, "desc": event.text, **event.data})
@@ -65,28 +69,9 @@ def describe_hamgr(task: str, text: str, level: str, node: str, now: float) -> E
     return Event(text_of(now), PROTECTION, text, level, node, data={"task": task, "code": "", "workloads": ""})
 
 
-def name_once(text: str, name: str) -> str:
-    """Return the text with "it" for a workload after its first mention, except in a command."""
-    mention = rf"(?<![\w/.-]){re.escape(name)}(?![\w/-]|\.\w)"
-    is_named = False
-
-    def replace_mention(found: re.Match[str]) -> str:
-        nonlocal is_named
-        if found["command"] or not is_named:
-            is_named = is_named or not found["command"]
-            return found[0]
-        before = found["before"] or ""
-        if before == " of " and not found["owns"]:
-            return ""
-        pronoun = "its" if found["owns"] else "it"
-        return before + (pronoun.capitalize() if before == ". " else pronoun)
-
-    return re.sub(rf"(?P<command>`[^`]*`)|(?P<before> of |\. )?{mention}(?P<owns>'s)?", replace_mention, text)
-
-
 def _shorten_text(event: Event) -> str:
     """A resource keeps its name, which may also be that of its pod or claim."""
-    text = shorten_ids(event.text)
+    text = shorten_ids(str(event.data.get("summary", event.text)))
     return name_once(text, event.resource) if "/" in event.resource else text
 
 
@@ -134,7 +119,7 @@ def _operation(event: Event) -> Message:
 def _describe_workload(event: Event) -> Message:
     """Alert agents know only operations: an outage is a failed monitor, or a stop if planned. Its end is a start."""
     data: dict[str, object] = {"task": "monitor", "rc": int(Ocf.NOT_RUNNING)}
-    if event.code == WORKLOAD_UP:
+    if event.code in (WORKLOAD_UP, ADOPTED_UP):
         data = {"task": "start" if event.node else "stop"}
     elif event.data.get("observed") and not _shows_fault(event):
         data = {"task": "stop"}

@@ -239,7 +239,7 @@ class _Channel:
 
     def take(self, message: Message, number: int) -> _Delivery | None:
         """Queue a message, if this recipient is to hear of such."""
-        if message.selected_by not in self._alert.select:
+        if message.selected_by.isdisjoint(self._alert.select):
             return None
         name = message.facts.get("attribute_name")
         if name is not None and self._alert.attributes and name not in self._alert.attributes:

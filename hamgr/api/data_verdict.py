@@ -15,6 +15,7 @@ class DataVerdict(StrEnum):
     OVERLAPPED = "overlapped"  # a pod started before the previous one had ended
     OUTSIDE_CLAIM = "outside-claim"  # the server keeps its files in its container
     NO_DISK = "no-disk"
+    UNRECORDED = "unrecorded"  # of a pair or an adopted database, whose verdict only its incident has
 
     @property
     def is_proved(self) -> bool:

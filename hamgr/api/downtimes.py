@@ -1,4 +1,4 @@
-"""The record of protected workloads' outages: a short line each, for a year. Pure.
+"""The record of workloads' outages: a short line each, for a year. Pure.
 
 The event log has the details, but only of the last few incidents. The lines are stored in pages, so that a new one
 rewrites little, and whole pages are dropped. With all pages full, they take under 100 kB of the light profile's store.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 
 from hamgr.api.bounds import LAST_TIME, Bounds
 from hamgr.api.data_verdict import DataVerdict
@@ -104,47 +104,67 @@ def read_pages(values: Mapping[str, object]) -> list[Page]:
 
 def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list[Incident]:
     """Return the incidents of the event log, and one for each line that the log has dropped, oldest first."""
-    starts: dict[str, list[float]] = {}
+    known: dict[str, list[tuple[float, float]]] = {}  # by workload: the start and the end, if any, of each outage
     for incident in logged:
         for outage in incident.outages:
-            starts.setdefault(outage.resource, []).append(seconds(outage.since))
+            known.setdefault(outage.resource, []).append((seconds(outage.since), seconds(outage.until or outage.since)))
     older = []
     for line in (line for page in pages for line in page.lines):
-        if not any(line.since - _SAME_S <= since <= line.until for since in starts.get(line.workload, ())):
+        spans = known.get(line.workload, ())
+        if not any(line.since - _SAME_S <= since <= line.until or since < line.since < until for since, until in spans):
             older.append(line.to_incident())
     return sorted([*older, *logged], key=lambda incident: incident.began)
 
 
 @dataclass(frozen=True, slots=True)
-class Total:
-    """One workload's or resource's downtime in a period. The flags say which kinds of figure the sum has."""
+class Sum:
+    """The downtime of some outages. The flags say which kinds of figure it has."""
 
-    resource: str
     outages: int
     took_s: float
     has_upper_bounds: bool
     has_lower_bounds: bool
 
 
+@dataclass(frozen=True, slots=True)
+class Total:
+    """One workload's or resource's downtime in a period. planned: drills, switchovers, rollouts and other orders."""
+
+    resource: str
+    overall: Sum
+    unplanned: Sum
+    planned: Sum
+
+    def to_value(self) -> dict[str, object]:
+        parts = {"unplanned": asdict(self.unplanned), "planned": asdict(self.planned)}
+        return {"resource": self.resource, **asdict(self.overall), **parts}
+
+
 def sum_downtimes(chosen: Iterable[Incident], since: float, now: float, pages: Iterable[Page] = ()) -> list[Total]:
-    """Count only the time after `since`, and no second twice. An open outage counts until now."""
+    """Count only the time after `since`. An open outage counts until now."""
     lines = {(line.workload, text_of(line.since)): line for page in pages for line in page.lines}
-    by_resource: dict[str, list[Outage]] = {}
+    by_resource: dict[str, tuple[list[Outage], list[Outage]]] = {}
     for incident in chosen:
         for outage in incident.outages:
             # An incident gives no end for an outage in which the workload was scaled to zero, but its line does.
             if outage.meant and (line := lines.get((outage.resource, outage.since))):
                 (outage,) = line.to_incident().outages
             if not outage.meant and (not outage.until or seconds(outage.until) >= since):
-                by_resource.setdefault(outage.resource, []).append(outage)
-    totals = []
-    for resource, outages in sorted(by_resource.items()):
-        took_s = 0.0
-        counted_until = since
-        for outage in sorted(outages, key=lambda each: each.since):
-            until = seconds(outage.until) if outage.until else now
-            took_s += max(until - max(seconds(outage.since), counted_until), 0.0)
-            counted_until = max(counted_until, until)
-        is_upper = [outage.served and bool(outage.until) for outage in outages]
-        totals.append(Total(resource, len(outages), round(took_s, 3), any(is_upper), not all(is_upper)))
-    return totals
+                unplanned, planned = by_resource.setdefault(outage.resource, ([], []))
+                (planned if incident.ordered else unplanned).append(outage)
+    return [
+        Total(resource, *(_add_up(outages, since, now) for outages in ([*unplanned, *planned], unplanned, planned)))
+        for resource, (unplanned, planned) in sorted(by_resource.items())
+    ]
+
+
+def _add_up(outages: Sequence[Outage], since: float, now: float) -> Sum:
+    """Count no second twice."""
+    took_s = 0.0
+    counted_until = since
+    for outage in sorted(outages, key=lambda each: each.since):
+        until = seconds(outage.until) if outage.until else now
+        took_s += max(until - max(seconds(outage.since), counted_until), 0.0)
+        counted_until = max(counted_until, until)
+    is_upper = [outage.served and bool(outage.until) for outage in outages]
+    return Sum(len(outages), round(took_s, 3), any(is_upper), not all(is_upper))

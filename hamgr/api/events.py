@@ -13,6 +13,7 @@ WORKLOAD_DOWN, WORKLOAD_UP = "workload_down", "workload_up"  # codes that begin 
 WORKLOAD_STEP = "workload_step"  # its failover has a new phase, or a new reason to wait
 FENCE_DECIDED = "fence_decided"  # in a cluster without resources, which has no transitions
 WORKLOAD_EVENTS = (WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP)
+ADOPTED_DOWN, ADOPTED_UP = "adopted_down", "adopted_up"  # the outage of a pair or an adopted database
 TWO_SERVERS = "two_servers"  # Kubernetes runs two pods of a protected workload on one claim
 
 

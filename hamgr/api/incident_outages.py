@@ -10,6 +10,7 @@ from hamgr.api.incident import Outage, seconds, text_of
 from hamgr.api.status import FenceStatus
 from hamgr.api.story import (
     AFTERMATH_S,
+    DEGRADED_CODES,
     STOPS,
     Decision,
     Noted,
@@ -22,8 +23,6 @@ from hamgr.api.story import (
     read_decision,
 )
 from hamgr.api.workload_outages import list_workload_outages
-
-_DEGRADED = (190, 191)  # exit codes of a monitor: the resource still serves
 
 
 def list_outages(story: Story) -> Iterator[Outage]:
@@ -187,7 +186,7 @@ def _turns(story: Story, since: float, parts: set[str]) -> Iterator[tuple[Noted,
         if event.resource not in parts or noted.at < since:
             continue
         if event.code in ("operation", "ailing", "recovered") and noted.task != "notify":
-            if event.data.get("rc") in _DEGRADED:
+            if event.data.get("rc") in DEGRADED_CODES:
                 continue
             yield noted, event.level == "info" and noted.task not in STOPS
         elif event.code == "decision" and event.data.get("source") in lost:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from math import inf
 
+from hamgr.api.adopted_outages import merge_by_workload
 from hamgr.api.events import FENCE_DECIDED, TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step, seconds, text_of
 from hamgr.api.incident_data import describe_data, doubt_overlapped_data
@@ -193,7 +194,7 @@ def _told(story: Story, first: Noted, readings: Sequence[Numbered]) -> Incident:
         cause=_cause(story, first),
         ordered=bool(story.drill) or not (story.is_unasked or story.failures),
         nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
-        outages=outages,
+        outages=merge_by_workload(story, outages),
         steps=tuple(Step(text_of(s.at), round(s.at - began, 3), s.kind, s.text, s.who) for s in steps),
         data=data,
         data_certain=certain,

@@ -572,7 +572,7 @@ class Reseed(Request[Done]):
     instance: str
 
     verbs = (
-        Verb("reseed", "Replace a replica's data with a fresh copy.", "{instance} is being reseeded: hamgr status"),
+        Verb("reseed", "Replace a replica's data with a fresh copy.", "{instance} is being reseeded: `hamgr status`"),
     )
 
 

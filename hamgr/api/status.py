@@ -140,6 +140,32 @@ class WorkloadStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class AdoptedWorkload:
+    """A workload that `replicate` or `adopt` has turned into resources, with the ids of those."""
+
+    id: str  # NAMESPACE/KIND/NAME
+    whole: str  # the set, or the group of a single server
+    server: str
+    is_pair: bool = False
+    group: str = ""
+    disks: tuple[str, ...] = ()
+    services: tuple[str, ...] = ()  # for writes
+    read_services: tuple[str, ...] = ()
+    primary: str = ""  # the instance that takes writes; empty: none does
+    failover: FailoverStatus | None = None  # in an outage, its reason is the outage's cause
+    is_stop_planned: bool = False  # its present outage is a switchover, a restart or the like
+
+    @property
+    def parts(self) -> set[str]:
+        return {self.whole, self.server, self.group, *self.disks, *self.services, *self.read_services} - {""}
+
+    @property
+    def is_down(self) -> bool:
+        """Whether it has served before, and does not now."""
+        return self.failover is not None and self.failover.phase != "ready"
+
+
+@dataclass(frozen=True, slots=True)
 class FailedAction:
     """A recorded operation that did not go as expected."""
 
@@ -366,6 +392,7 @@ class StatusDoc:
     notices: tuple[Finding, ...] = ()  # worth knowing, and no trouble: they change no verdict
     warnings: tuple[str, ...] = ()  # the findings' sentences, for readers who know no findings
     protected: tuple[WorkloadStatus, ...] = ()
+    adopted: tuple[AdoptedWorkload, ...] = ()
     zones: tuple[ZoneStatus, ...] = ()  # empty unless the nodes are in several
     refresh_s: int = REFRESH_S  # how often the leader rewrites it unchanged; OLD_S grows with that
     presets: Mapping[str, object] = field(default_factory=dict)  # the leader's, without secrets
@@ -388,6 +415,19 @@ class StatusDoc:
         is_unconfigured = any(each.code == "no-configuration" for each in self.findings)
         is_plain = all(each.agent == "stonith:hamgr" for each in self.resources)
         return is_plain and bool(self.protected or self.nodes or is_unconfigured)
+
+    @property
+    def is_told_by_workloads(self) -> bool:
+        """Whether nobody has written a resource by hand, so that a table of workloads shows everything."""
+        if not self.adopted:
+            return self.has_only_workloads
+        parts = {part for each in self.adopted for part in each.parts}
+        return all(each.agent == "stonith:hamgr" or each.id.partition(":")[0] in parts for each in self.resources)
+
+    def find_owner(self, resource: str) -> AdoptedWorkload | None:
+        """Return the pair or adopted database that a resource or instance belongs to."""
+        part = resource.partition(":")[0]
+        return next((each for each in self.adopted if part in each.parts), None)
 
     def leaves(self) -> Iterator[ResourceStatus]:
         """All primitives, in whatever group or clone they are."""
@@ -495,6 +535,7 @@ def _plain(value: Any) -> Any:
 _PARTS: Mapping[type, Mapping[str, type]] = {
     ResourceStatus: {"children": ResourceStatus},
     WorkloadStatus: {"failover": FailoverStatus},
+    AdoptedWorkload: {"failover": FailoverStatus},
     FenceStatus: {"steps": FenceStep},
     TransitionStatus: {"actions": ActionStatus},
     StatusDoc: {
@@ -510,6 +551,7 @@ _PARTS: Mapping[type, Mapping[str, type]] = {
         "notices": Finding,
         "zones": ZoneStatus,
         "protected": WorkloadStatus,
+        "adopted": AdoptedWorkload,
     },
 }
 """The documents that a document has in it, by field."""

@@ -11,6 +11,7 @@ from hamgr.api.incident import seconds
 from hamgr.api.status import FenceStatus
 
 AFTERMATH_S = 5.0
+DEGRADED_CODES = (190, 191)  # exit codes of a monitor: the resource still serves
 STOPS = ("stop", "demote")
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 Decision = Mapping[str, Any]

@@ -108,5 +108,10 @@ class Verdicts:
             if not top.agent.startswith("stonith:") and any(leaf.nodes for leaf in top.leaves()):
                 yield top.id, self.judge_resource(top)
 
+    def judge_workloads(self) -> Iterator[tuple[str, Verdict]]:
+        """As `judge_all`, without the Services of a pair: its set speaks for them."""
+        services = {name for each in self._status.adopted for name in (*each.services, *each.read_services)}
+        return ((name, verdict) for name, verdict in self.judge_all() if name not in services)
+
     def _select(self, *subjects: str) -> list[Finding]:
         return [finding for subject in dict.fromkeys(("", *subjects)) for finding in self._about.get(subject, ())]

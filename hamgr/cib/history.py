@@ -331,6 +331,16 @@ def is_being_started(entry: ResourceHistory) -> bool:
     return _is_under_way(entry, ("start",))
 
 
+def is_being_demoted(entry: ResourceHistory) -> bool:
+    """The same of a demotion."""
+    return _is_under_way(entry, ("demote",))
+
+
+def is_being_probed(entry: ResourceHistory) -> bool:
+    """Whether its history is dropped or new, and no probe has said yet whether it runs."""
+    return all(op.op_status == PENDING and op.operation == "monitor" for op in entry.ops)
+
+
 def find_pending_starts(states: Iterable[NodeState]) -> set[tuple[str, str]]:
     """Return the instance and node of each start that has begun and has no result on record."""
     return {(entry.id, state.name) for state in states for entry in state.resources if is_being_started(entry)}

@@ -348,7 +348,7 @@ class Alert:
     id: str
     path: str = ""
     webhook: str = ""  # a URL, or file:/PATH of a file that holds it; hamgr's own
-    select: tuple[str, ...] = ("nodes", "fencing", "resources", "protection")  # also: attributes
+    select: tuple[str, ...] = ("nodes", "fencing", "resources", "protection")  # also: attributes, operations
     attributes: tuple[str, ...] = ()  # of which it is told; empty: of all
     recipients: tuple[AlertRecipient, ...] = ()
     params: tuple[NvSet, ...] = ()

@@ -1,9 +1,11 @@
-"""The node attributes by which a set's primary says what its failover would wait for."""
+"""The node attributes by which a set's instances say what a failover would wait for."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
+STATE = "state-"
+"""Prefix of an attribute of a replica that says how far it is behind, or why it does not follow."""
 ALONE = "alone-"
 """Prefix of an attribute of a promoted instance from which no other could take over at once. Should its node be
 lost, it is started elsewhere right away, and not only after another one has refused its promotion."""

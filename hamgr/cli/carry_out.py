@@ -13,6 +13,7 @@ from hamgr.api.wire import to_value
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT, as_document, output_option
+from hamgr.cli.typed_workload import reword_typed
 from hamgr.cli.waiting import until_rest, wait_option
 from hamgr.store.store import Store
 
@@ -44,7 +45,10 @@ def carry_out_through(
 ) -> None:
     """As `carry_out`, with a connection that is open already. more: what else programs are told."""
     answer = ask_through(store, request)
-    click.echo(said(answer) if output == TEXT else as_document(order_document(request, answer) | more, output))
+    if output == TEXT:
+        click.echo(reword_typed(said(answer)))
+    else:
+        click.echo(as_document(order_document(request, answer) | more, output))
     until_rest(store, wait_s)
 
 

@@ -11,6 +11,7 @@ import click
 
 from hamgr.api.codes import YES, look_up
 from hamgr.api.exits import Exit
+from hamgr.api.part_names import reword
 from hamgr.api.requests import Candidate, CheckResult, Diagnose, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten
 from hamgr.api.verdict import Verdict, Verdicts, is_obstacle, judge
@@ -185,7 +186,7 @@ def _render_short(report: _Report, where: Target, values: Mapping[str, object] |
 
 
 def _list_results(report: _Report, of_candidates: Iterable[Finding]) -> Iterator[str]:
-    verdicts = dict(Verdicts(report.status).judge_all())
+    verdicts = dict(Verdicts(report.status).judge_workloads())
     findings = report.diagnosis.findings
     names = {*verdicts, *(each.resource for each in findings if each.resource)}
     subject = min(names) if len(names) == 1 else ""
@@ -257,7 +258,8 @@ def doctor(
     if output != TEXT:
         click.echo(as_document(_describe(report) | {"values": values}, output))
     elif wants_short_form(report.status if report.has_leader else None, full=full):
-        click.echo(fitted("\n".join(_render_short(report, where, values))))
+        adopted = report.status.adopted if report.has_leader else ()
+        click.echo(fitted("\n".join(reword(line, adopted) for line in _render_short(report, where, values))))
     else:
         is_down = bool(report.pods) and report.code == Exit.UNAVAILABLE  # the values would hide the cause
         click.echo("\n".join((*_render(report, where), "", "" if is_down else values_file)).rstrip())

@@ -14,6 +14,7 @@ import click
 
 from hamgr.api.codes import DATA_OUTSIDE_CLAIM, LOSS_NOT_ACCEPTED
 from hamgr.api.exits import Exit
+from hamgr.api.part_names import reword
 from hamgr.api.requests import Cleanup, Drill, EndDrill, Probe, Probed, Sample
 from hamgr.api.wire import from_value
 from hamgr.cli.completion import NODE_OR_RESOURCE
@@ -28,6 +29,8 @@ from hamgr.cli.render.drill import Away, in_short, outages, render_drill, render
 from hamgr.cli.render.status import render_oneline
 from hamgr.cli.screen import wants_short_form
 from hamgr.cli.status import fetch, fetch_checked
+from hamgr.cli.typed_workload import reword_typed
+from hamgr.cli.workload_names import find_parts
 from hamgr.store.errors import StoreError
 from hamgr.store.requests import LeaderGone
 from hamgr.store.store import Store
@@ -107,13 +110,16 @@ def drill(
         token = _require_whole(store)
         if isinstance(store, PublishedStore):
             store.refuse_change()
-        is_short = wants_short_form(published(store), full=full)
+        status = published(store)
+        is_short = wants_short_form(status, full=full)
         deed = _DEEDS[fault]
-        if fault in ("pod", "container") and (workload := find_workload(store, what)):
+        if fault in ("pod", "container") and (parts := find_parts(store, what)):
+            what = parts.server
+        elif fault in ("pod", "container") and (workload := find_workload(store, what)):
             what, deed = workload.id, "Fail over {} now, as after a crash"
         elif what:
             (require_node if fault == "node" else require_resource)(store, what)
-        confirm(f"{deed.format(what)}? Clients will notice.", yes)
+        confirm(reword_typed(f"{deed.format(what)}? Clients will notice."), yes)
         client = _Client(store, until)
         client.wait_for_service()
         struck = ask_through(store, Drill(fault, what, level))
@@ -126,8 +132,10 @@ def drill(
         _put_on_record(store, in_short(struck.hit, away, whole_s), whole_s is not None)
     finally:
         store.close()
-    if output == TEXT:
-        click.echo(render_short_drill(away, whole_s) if is_short else render_drill(fault, struck.hit, away, whole_s))
+    if output == TEXT and is_short:
+        click.echo("\n".join(reword(line, status.adopted) for line in render_short_drill(away, whole_s).split("\n")))
+    elif output == TEXT:
+        click.echo(render_drill(fault, struck.hit, away, whole_s))
     else:
         click.echo(as_document({"fault": fault, "hit": struck.hit, "whole_s": whole_s, **_document(away)}, output))
     return Exit.OK if whole_s is not None and all(one.away_s is not None for one in away) else Exit.ERROR

@@ -30,6 +30,7 @@ from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.status import render_how, render_step
 from hamgr.cli.screen import fitted
 from hamgr.cli.waiting import until_rest
+from hamgr.cli.workload_names import find_primary_pod
 from hamgr.fencing.fencer.record_json import read_record
 from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.store import Store
@@ -130,7 +131,7 @@ def order(
     _refuse_contradictions(ctx, dry_run=dry_run, confirmed=confirmed, level=level, reason=reason)
     if not confirmed and ("/" in what or given_namespace()):
         with closing(open_store(target(ctx))) as store:
-            what = qualify_pod(store, what)
+            what = find_primary_pod(store, what) or qualify_pod(store, what)
     if dry_run:
         return _plan(ask(target(ctx), PlanFence(what, level)), output)
     if confirmed:

@@ -79,6 +79,13 @@ class LazyGroup(click.Group):
         with formatter.section("Exit codes"):
             formatter.write_text(_EXIT_CODES)
 
+    def invoke(self, ctx: click.Context) -> Any:
+        try:
+            return super().invoke(ctx)
+        except Exception as error:
+            _reword_refusal(error)
+            raise
+
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
@@ -89,6 +96,14 @@ class LazyGroup(click.Group):
         if name is None or command is None or name == "sandbox" or ctx.resilient_parsing:
             return name, command, words
         return name, command, translate_words(ctx, name, command, words)
+
+
+def _reword_refusal(error: Exception) -> None:
+    from hamgr.cli.typed_workload import reword_typed
+    from hamgr.store.errors import StoreError
+
+    if isinstance(error, CommandError | StoreError):
+        error.args = (reword_typed(str(error), may_have_switched=True),)
 
 
 def _instead(name: str, known: Sequence[str]) -> str:

@@ -18,7 +18,14 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import is_in_given_namespace, published
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.param_types import Moment
-from hamgr.cli.render.incident import describe_gaps, render_incident, render_list, render_totals, what_next
+from hamgr.cli.render.incident import (
+    describe_gaps,
+    name_workloads,
+    render_incident,
+    render_list,
+    render_totals,
+    what_next,
+)
 from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch
@@ -50,7 +57,7 @@ def incident(
     """Show an incident: its time, cause, downtime, effect on the data, and the next step.
 
     The report is built from recorded events, so it survives a leader change. --since lists the IDs, and each
-    workload's total downtime. Of a protected workload, it lists the outages of a year.
+    workload's planned and unplanned downtime. Of a workload, it lists the outages of a year.
     """
     if (id is not None) + last + (since is not None) > 1:
         raise click.UsageError("ID, --last and --since cannot be combined: give one of them", ctx)
@@ -65,6 +72,8 @@ def incident(
     finally:
         store.close()
     is_short = wants_short_form(doc, full=full)
+    if output in (TEXT, "html"):
+        found = tuple(name_workloads(one, doc) for one in found)
     if id is None:
         with_older = add_older_outages(found, pages)
         found = tuple(one for one in with_older if is_in_given_namespace(*(each.resource for each in one.outages)))
@@ -76,7 +85,7 @@ def incident(
             tables += [render_totals(totals, is_short=is_short)] if totals else []
             click.echo("\n\n".join(tables) or "no downtime is recorded in this period")
         elif only_totals:
-            click.echo(as_document([asdict(each) for each in totals], output))
+            click.echo(as_document([each.to_value() for each in totals], output))
         for gap in describe_gaps(since, pages, logged_since, doc):
             click.echo(gap, err=output != TEXT)
         if output == TEXT or only_totals:

@@ -15,6 +15,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cli.connection import find_own_namespace, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import POD_WORDS, given_namespace
+from hamgr.cli.typed_workload import get_typed
 from hamgr.store.store import Store
 from hamgr.store.upgrade import parse_status
 
@@ -63,7 +64,8 @@ def find_workload(store: Store, name: str) -> WorkloadStatus | None:
         if status.has_only_workloads and not status.protected:
             text = f"there is no protected workload yet. To protect this one: hamgr protect {name}"
             raise CommandError(text, Exit.NO_OBJECT)
-        raise CommandError(unknown("protected workload", name, [each.id for each in status.protected]), Exit.NO_OBJECT)
+        known = [*(each.id for each in status.protected), *(each.id for each in status.adopted)]
+        raise CommandError(unknown("workload" if status.adopted else "protected workload", name, known), Exit.NO_OBJECT)
     return found[0] if found else None
 
 
@@ -110,7 +112,8 @@ def parts_of(store: Store, name: str) -> frozenset[str]:
     if workload := find_workload(store, name):
         return frozenset({workload.id})
     found = (each for each in all_resources(published(store).resources) if name in (each.id, base_of(each.id)))
-    return frozenset({name, *(part.id for each in found for part in all_resources([each]))})
+    own = {typed.id, *typed.parts} if (typed := get_typed()) else set()
+    return frozenset({name, *own, *(part.id for each in found for part in all_resources([each]))})
 
 
 def published(store: Store) -> StatusDoc:

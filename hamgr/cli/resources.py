@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 import click
@@ -13,9 +13,11 @@ from hamgr.api.requests import Cleaned, Cleanup, Restart
 from hamgr.cli.carry_out import carry_out, carry_out_through, order_options
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.leader_client import ask
 from hamgr.cli.name_check import parts_of, published, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
+from hamgr.cli.typed_workload import get_typed
 from hamgr.cli.workload_names import AS_SET_OR_SERVER, AS_WHOLE
 
 _NODE = click.option("--node", default="", help="Only on this node.", shell_complete=NODE)
@@ -42,8 +44,13 @@ def refresh(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
 
 
 def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait_s: float | None) -> int:
+    cleaned: list[str] = []
+    if (typed := get_typed()) and typed.is_pair:  # its Services are no members of its set
+        for service in (*typed.services, *typed.read_services):
+            cleaned += ask(target(ctx), replace(request, resource=service)).cleaned
+
     def said(answer: Cleaned) -> str:
-        return "\n".join(f"cleaned up {entry}" for entry in answer.cleaned) or nothing
+        return "\n".join(f"cleaned up {entry}" for entry in (*answer.cleaned, *cleaned)) or nothing
 
     return carry_out(ctx, request, said, output, wait_s)
 

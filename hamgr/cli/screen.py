@@ -13,11 +13,11 @@ _GLUE = "\0"  # stands for the spaces of a command while its line is broken
 
 
 def wants_short_form(status: StatusDoc | None, *, full: bool) -> bool:
-    """The one rule for all commands: a person reads this, and the cluster has only protected workloads.
+    """The one rule for all commands: a person reads this, and the cluster has no hand-written resources.
 
     status: None if no hamgrd can be asked, as before the install. full: the user has passed --full.
     """
-    return not full and sys.stdout.isatty() and (status is None or status.has_only_workloads)
+    return not full and sys.stdout.isatty() and (status is None or status.is_told_by_workloads)
 
 
 def fitted(text: str) -> str:

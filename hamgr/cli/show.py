@@ -10,7 +10,8 @@ from typing import Any
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.names import unknown
+from hamgr.api.names import FENCING_ID, unknown
+from hamgr.api.status import StatusDoc
 from hamgr.api.verdict import reword_for_json
 from hamgr.cib.model import Group, Primitive
 from hamgr.cib.options import CLUSTER, find
@@ -23,8 +24,9 @@ from hamgr.cli.live import Live, read_live
 from hamgr.cli.name_check import is_in_given_namespace
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.render.config import operation
-from hamgr.cli.render.instances import list_instances
+from hamgr.cli.render.instances import list_instances, name_by_workload
 from hamgr.cli.render.table import table
+from hamgr.cli.screen import wants_short_form
 from hamgr.cli.status import fetch
 from hamgr.cli.workload_names import AS_SERVER, AS_WHOLE
 from hamgr.cluster.tree import has_resources
@@ -51,11 +53,13 @@ def _live(ctx: click.Context) -> Live:
 @click.pass_context
 def list_(ctx: click.Context, what: str, output: str, *, full: bool = False) -> int:
     """List resources, nodes, or database instances with their role, address, lag and ability to fail over."""
-    del full  # it has one form
     rows: list[dict[str, Any]]
     if what == "instances":
         with closing(open_store(target(ctx))) as store:
-            rows = list(list_instances(fetch(store)[0], read_live(store).cib()))
+            status = fetch(store)[0]
+            rows = list(list_instances(status, read_live(store).cib()))
+        if output == TEXT and wants_short_form(status, full=full):
+            rows = [name_by_workload(row, status) for row in rows]
         rows = [row for row in rows if is_in_given_namespace(row["instance"])]
         rows = rows if output == TEXT else [row | {"failover": reword_for_json(row["failover"])} for row in rows]
     else:
@@ -63,6 +67,8 @@ def list_(ctx: click.Context, what: str, output: str, *, full: bool = False) -> 
             live = read_live(store)
             _warn_if_stale(store)
         rows = list((_resources if what == "resources" else _nodes)(live))
+        if output == TEXT and live.status.adopted and wants_short_form(live.status, full=full):
+            rows = list((_fold_resources if what == "resources" else _fold_nodes)(rows, live.status))
     if output != TEXT:
         click.echo(as_document(rows, output))
         return Exit.OK
@@ -102,6 +108,22 @@ def _resources(live: Live) -> Iterator[dict[str, Any]]:
             yield row(member, top.id)
             if isinstance(member, Group):
                 yield from (row(leaf, member.id) for leaf in member.members)
+
+
+def _fold_resources(rows: list[dict[str, Any]], status: StatusDoc) -> Iterator[dict[str, Any]]:
+    """Yield one row for each pair or adopted database."""
+    for row in rows:
+        owner = status.find_owner(row["resource"])
+        if owner is None and row["resource"] != FENCING_ID:
+            yield row
+        elif owner is not None and row["resource"] == owner.whole and is_in_given_namespace(owner.id):
+            yield row | {"resource": owner.id, "agent": "pair" if owner.is_pair else "adopted"}
+
+
+def _fold_nodes(rows: list[dict[str, Any]], status: StatusDoc) -> Iterator[dict[str, Any]]:
+    for row in rows:
+        names = (owner.id if (owner := status.find_owner(name)) else name for name in row["runs"])
+        yield row | {"runs": [name for name in dict.fromkeys(names) if name != FENCING_ID]}
 
 
 def _nodes(live: Live) -> Iterator[dict[str, Any]]:

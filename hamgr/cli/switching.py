@@ -18,6 +18,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
+from hamgr.cli.typed_workload import get_typed, reword_typed
 from hamgr.resources.executor.ended_sessions import EndedSessions
 from hamgr.resources.executor.sets import ENDED_SESSIONS, is_in_step
 from hamgr.store.eventlog import load_events
@@ -36,7 +37,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     began, before, earlier = time.time(), last_status(store), _undone(store)
     answer = ask_through(store, order)
     if output == TEXT:
-        click.echo(f"{answer.instance} on {answer.node} will be promoted")
+        click.echo(reword_typed(f"{answer.instance} on {answer.node} will be promoted"))
     deadline = time.monotonic() + order.timeout_s + _GRACE_S
     done = _promoted(store, answer, deadline, before, earlier)
     if done != answer:
@@ -49,10 +50,10 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
         if not order.accept_loss:  # with it, what was asked for is a master
             raise CommandError(told, Exit.ERROR)
         if output == TEXT:
-            click.echo(told)
+            click.echo(reword_typed(told, may_have_switched=True))
         answer = done
     if output == TEXT and (ended := ended_sessions(store, answer, began)):
-        click.echo(f"{answer.before} {ENDED_SESSIONS}{ended}")
+        click.echo(f"{'the old primary' if get_typed() else answer.before} {ENDED_SESSIONS}{ended}")
     away_s = _outage_s(store, answer, began)
     while behind := not_in_step(before, last_status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
@@ -63,7 +64,8 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
         raise CommandError(f"{answer.instance} on {answer.node} is promoted, but {trouble}", Exit.ERROR)
     if output == TEXT:
         away = "" if away_s is None else f"; writes paused for {away_s:.2f} s at most"
-        click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
+        name = typed.id if (typed := get_typed()) else answer.instance
+        click.echo(f"{name} on {answer.node} takes writes{away}")
     return answer, away_s
 
 

@@ -18,13 +18,15 @@ from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import find_workload, require_node, split_resource_and_node
-from hamgr.cli.output import TEXT, as_document, output_option
+from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.render import protected
 from hamgr.cli.render import why as render
+from hamgr.cli.render.adopted import AdoptedView
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
-from hamgr.cli.screen import fitted
+from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
+from hamgr.cli.typed_workload import get_typed, reword_typed
 from hamgr.cli.workload_names import AS_SERVER, find_parts
 from hamgr.nodes.fence_cost import describe_slow_storage
 from hamgr.resources.planner.preview import explain_node_rules, roles_of
@@ -66,10 +68,11 @@ _CIRCUMSTANCES = {
 @click.command()
 @click.argument("resource", metavar="WORKLOAD|RESOURCE", shell_complete=RESOURCE)
 @click.argument("node", required=False, default="", shell_complete=NODE)
+@full_option()
 @output_option()
 @click.pass_context
-def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
-    """Explain whether a protected workload, such as deployment/NAME, can fail over and to which nodes.
+def why(ctx: click.Context, resource: str, node: str, output: str, *, full: bool = False) -> int:
+    """Explain whether a workload, such as deployment/NAME, can fail over and to which nodes.
 
     For a resource: where it runs, why not elsewhere, and what would change that. With NODE, only for that node.
     """
@@ -103,6 +106,11 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         document["findings"] = list(map(asdict, findings))
         click.echo(as_document(document | {"verdict": verdict and verdict.to_value()}, output))
         return Exit.OK
+    owner = status.find_owner(resource) if get_typed() else None
+    if owner is not None and not node and wants_short_form(status, full=full):
+        view = AdoptedView(status, owner)
+        click.echo(fitted(reword_typed("\n".join(_explain_adopted(view, names, waits)))))
+        return Exit.OK
     click.echo(fitted("\n\n".join(_told(found, remedies, node))))
     if verdict is not None:
         click.echo(fitted("\n".join(["", *explain_verdict(verdict), *explain_zone_losses(status, names)])))
@@ -113,6 +121,23 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         if lines:
             click.echo(fitted("\n".join(["", title, *(f"  * {line}" for line in lines)])))
     return Exit.OK
+
+
+def _explain_adopted(view: AdoptedView, names: Collection[str], waits: Sequence[Wait]) -> Iterator[str]:
+    """The answers for a pair or an adopted database, without the scheduler's scores."""
+    status, workload, verdict = view.status, view.workload, view.verdict
+    yield from view.explain()
+    yield from protected.describe_last_failover(workload.failover)
+    if verdict is not None and not workload.is_down:
+        yield f"Can fail over: {view.describe_failover()}"
+        yield from list(explain_verdict(verdict))[1:]
+        yield from explain_zone_losses(status, names)
+    told = verdict.reasons if verdict else ()
+    own = (each for each in status.found if status.find_owner(each.resource) == workload and each not in told)
+    reports = [each.text for each in own if not view.is_explained_by_outage(each)]
+    reports += [] if view.is_recovering else map(str, waits)
+    yield from ["Status reports:", *(f"  * {each}" for each in reports)] if reports else []
+    yield "--full shows for each node why a server is there, or not."
 
 
 def _explain_workload(ctx: click.Context, store: Store, name: str, node: str, output: str) -> int:
@@ -262,5 +287,5 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
         for node, role in there.items():
             click.echo(node if role == "Started" else f"{node} {role}")
         if not there:
-            click.echo(f"{resource} runs nowhere: hamgr why {resource}", err=True)
+            click.echo(reword_typed(f"{resource} runs nowhere: hamgr why {resource}"), err=True)
     return Exit.OK if there else Exit.NO_OBJECT

@@ -69,6 +69,12 @@ class Cluster:
         """Nodes that are not configured any more and were not forgotten yet."""
         return () if self.configuration is None else self._state.leaving(self.configuration)
 
+    def find_end_of_maintenance(self, node: str) -> str:
+        """Return the command that ends the maintenance which covers the node, or ""."""
+        if self.options().maintenance:
+            return "hamgr maintenance off"
+        return f"hamgr maintenance off {node}" if self.in_maintenance(node) else ""
+
     def in_maintenance(self, node: str) -> bool:
         """Whether that node by itself is."""
         return is_true(self.node_attributes(node).get("maintenance"))

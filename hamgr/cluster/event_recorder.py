@@ -33,6 +33,7 @@ class EventRecorder:
         self._before = {event.text for event in kept if event.level == "warning"}
         self.workload_events = [event for event in kept if event.code in WORKLOAD_EVENTS]
         self.inherited = kept
+        self.annotate: Callable[[Event], Event] = lambda event: event  # sees each new event, and may add data
         # These date the outages of protected workloads.
         self.losses: dict[str, Event] = {}  # of the nodes that are lost now
         self.waits: deque[Event] = deque(maxlen=_MOST_WAITS)  # each time that a silent node got time to return
@@ -58,7 +59,7 @@ class EventRecorder:
         at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         if "reason" in data:
             data["reason"] = READ.masked(data["reason"])
-        event = Event(at, code, READ.masked(text), level, node, resource, data)
+        event = self.annotate(Event(at, code, READ.masked(text), level, node, resource, data))
         self._note_node(event)
         if self._held is not None and _is_routine(event):
             self._held = None if code == "transition_ended" else [*self._held, event]

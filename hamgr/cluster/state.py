@@ -20,6 +20,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.transition import GraphAction
 from hamgr.cib.typed import checked
 from hamgr.cluster import homes
+from hamgr.cluster.downtimes import Downtimes
 from hamgr.cluster.homes import HOMES, Homes
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
@@ -44,6 +45,7 @@ NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 OUTAGES = "state/outages/"
 LEDGERS = "state/ledgers/"
+ADOPTED = "state/adopted/"
 UNCONFIRMED = "state/unconfirmed/"
 SETS = "state/sets/"
 TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal passwords
@@ -140,7 +142,8 @@ class ClusterState:
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
         self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
         self.ledgers = StoredMap(LEDGERS, journal.put, journal.delete)
-        self.downtimes = StoredMap(DOWNTIMES, journal.put, journal.delete)
+        self.downtimes = Downtimes(StoredMap(DOWNTIMES, journal.put, journal.delete))
+        self.adopted = StoredMap(ADOPTED, journal.put, journal.delete)
         self.unconfirmed = StoredMap(UNCONFIRMED, journal.put, journal.delete)
 
     def load(self, snapshot: Snapshot) -> None:
@@ -186,7 +189,7 @@ class ClusterState:
         self._load_maps(values)
 
     def _load_maps(self, values: Mapping[str, Json]) -> None:
-        for stored in (self.outages, self.ledgers, self.downtimes, self.unconfirmed):
+        for stored in (self.outages, self.ledgers, self.downtimes, self.adopted, self.unconfirmed):
             stored.load(values)
 
     def _load_meta(self, call_id: object, transition: object, cleaned_at: object) -> None:

@@ -37,7 +37,7 @@ def _parameters(sets: Any) -> Any:
     return sets
 
 
-Kind = Literal["nodes", "fencing", "resources", "protection", "attributes"]
+Kind = Literal["nodes", "fencing", "resources", "protection", "attributes", "operations"]
 Parameters = Annotated[ValueSets, AfterValidator(_parameters)]
 AlertMeta = Annotated[ValueSets, AfterValidator(checked_names(ALERT_META, "meta-attribute of alerts"))]
 

@@ -40,6 +40,7 @@ from hamgr.protect.workloads.catalog import Catalog
 from hamgr.resources.engine import ResourceEngine
 from hamgr.resources.execution.ready import Effect, FenceNode, Ready
 from hamgr.resources.executor.operations import OpResult
+from hamgr.resources.reports.outages import AdoptedOutages
 
 _FORGET_EVERY_S = 5.0
 
@@ -89,6 +90,7 @@ class Leader:
         )
         self.lost_nodes = LostNodes(cluster, cluster_state, recorder, fences, held_fences, clock, settings.join_wait_s)
         self.device_reports = DeviceReports(fences, recorder, now)
+        self.adopted = AdoptedOutages(cluster, cluster_state, recorder, now, fences)
         self.fence_orders = FenceOrders(cluster_state, resources.transitions, fences, targets, resources.fence_effects)
         self._fence_progress = FenceProgress(
             cluster,
@@ -221,6 +223,7 @@ class Leader:
             return Ready(self.cluster_state.unwritten)
         self.device_reports.advance()
         effects = self._decide_with_resources() if self.resources.is_needed else self._decide_without_resources()
+        self.adopted.advance()
         return Ready(self.cluster_state.unwritten, tuple(effects))
 
     def _decide_with_resources(self) -> list[Effect]:

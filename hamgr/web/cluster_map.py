@@ -43,12 +43,17 @@ class Column:
 
 def choose_badge(verdict: str) -> str:
     """Return the kind of `Cell` for a verdict in words, such as "no (unfenceable)"."""
-    answer = verdict.partition(" (")[0]
+    answer = verdict.partition(" (")[0].partition(",")[0]
     return "started" if answer == YES else "failed" if answer in (NO, UNSURE, WAIT) else "busy"
 
 
-def choose_readiness_badge(workload: WorkloadStatus) -> str:
-    """Return the kind of `Cell` for a workload's pods. It is green only if all are ready."""
+def choose_readiness_badges(doc: StatusDoc) -> dict[str, str]:
+    """Return the kind of `Cell` for each workload. It is green only if all pods are ready, or the primary serves."""
+    adopted = {each.id: "failed" if each.is_down else "started" if each.primary else "busy" for each in doc.adopted}
+    return {each.id: _choose_readiness_badge(each) for each in doc.protected} | adopted
+
+
+def _choose_readiness_badge(workload: WorkloadStatus) -> str:
     if not workload.replicas:
         return "parking"
     if workload.is_down:
@@ -58,7 +63,7 @@ def choose_readiness_badge(workload: WorkloadStatus) -> str:
 
 def columns(doc: StatusDoc) -> tuple[Column, ...]:
     """The nodes with how they are."""
-    return tuple(Column(node.name, *_state(node, doc.has_only_workloads)) for node in doc.nodes)
+    return tuple(Column(node.name, *_state(node, doc.is_told_by_workloads)) for node in doc.nodes)
 
 
 def rows(doc: StatusDoc) -> tuple[Row, ...]:

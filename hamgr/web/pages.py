@@ -13,11 +13,12 @@ from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import StatusDoc, judge_health
 from hamgr.cli.change import difference
 from hamgr.cli.events import is_routine_scheduling
-from hamgr.cli.render.incident import outage_in_short
+from hamgr.cli.render.incident import list_interrupted, name_workloads, outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
-from hamgr.cli.render.protected import WORKLOAD_TITLES, list_workload_rows
+from hamgr.cli.render.problems import list_short_warnings
+from hamgr.cli.render.protected import list_short_rows
 from hamgr.store.revisions import Revision
-from hamgr.web.cluster_map import choose_badge, choose_readiness_badge, columns, rows
+from hamgr.web.cluster_map import choose_badge, choose_readiness_badges, columns, rows
 from hamgr.web.drawing import drawn
 from hamgr.web.source import Record
 
@@ -50,39 +51,42 @@ _TEMPLATES = Environment(
     loader=PackageLoader("hamgr.web"), autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True
 )
 _TEMPLATES.filters.update(
-    time=_time, outage=outage_in_short, badge=choose_badge, readiness=choose_readiness_badge, short=shorten_ids
+    time=_time, outage=outage_in_short, interrupted=list_interrupted, badge=choose_badge, short=shorten_ids
 )
 
 
 def cluster(doc: StatusDoc, record: Record) -> str:
     """The first page: how the cluster is, what runs where, what is under way, the last incident."""
     unasked = [incident for incident in record.incidents if not incident.ordered]
+    titles, workloads = list_short_rows(doc)
     return _page(
         "cluster.html",
         "/",
         doc,
         verdict=judge_health(doc),
         headline=_STALE if doc.is_stale else _HEADLINES[judge_health(doc)],
-        warnings=list_warnings(doc),
+        warnings=list_short_warnings(doc) if doc.adopted and doc.is_told_by_workloads else list_warnings(doc),
         nodes=columns(doc),
         rows=rows(doc),
-        workload_titles=WORKLOAD_TITLES,
-        workloads=list(zip(doc.protected, list_workload_rows(doc), strict=True)),
+        workload_titles=titles,
+        workloads=workloads,
+        readiness=choose_readiness_badges(doc),
         drawing=drawn(doc.transition.actions if doc.transition else ()),
-        incident=unasked[-1] if unasked else None,
+        incident=name_workloads(unasked[-1], doc) if unasked else None,
     )
 
 
 def incident_list(doc: StatusDoc, record: Record) -> str:
     """All incidents, the newest first."""
-    return _page("incidents.html", "/incidents", doc, incidents=record.incidents[::-1])
+    incidents = [name_workloads(each, doc) for each in reversed(record.incidents)]
+    return _page("incidents.html", "/incidents", doc, incidents=incidents)
 
 
 def incident(doc: StatusDoc, record: Record, number: int) -> str | None:
     """One incident; None: there is none of that number."""
     for one in record.incidents:
         if one.id == number:
-            return _page("incident.html", "/incidents", doc, incident="".join(article(one, doc)))
+            return _page("incident.html", "/incidents", doc, incident="".join(article(name_workloads(one, doc), doc)))
     return None
 
 

@@ -113,7 +113,7 @@ def judge(
         return Refuse(f"{own.name} lacks {_transactions(lacking)}: {then}", better, has_more=has_more)
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
-            return Promote(f"promoted {own.name}: the set is new, and is initialized with its data")
+            return Promote(f"promoted {own.name}: the set is new, and begins with the data on its disk")
         return Promote(f"promoted {own.name}: it has every write that a replica confirmed")
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and no instance that has them can be promoted")

@@ -186,7 +186,7 @@ class InstanceStart(SetAccess):
             began, _ = self._prepared(ctx, pod)
             # The monitor looks after it from then on: while a start goes on, nothing else is decided, no fence either.
             if ctx.clock() - began >= _COPY_S or ctx.left_s() < _COPY_S:
-                return ActionResult(Ocf.OK, "a copy of the data is still being made")
+                return ActionResult(Ocf.OK, "its data directory is still being prepared")
         return super()._progress(ctx, pod, judged)
 
     def _missing(self, ctx: ActionContext, pod: Obj) -> str:
@@ -236,8 +236,12 @@ class InstanceStart(SetAccess):
         if pod is None or not self._is_copied(ctx, pod):
             return None
         far = copy_progress(address_of(pod), copy_port_of(ctx)) if address_of(pod) and is_preparing(pod) else ""
-        rejoins = replaced_by(pod) and not (far or preparation_variable(pod, SEEDED))
-        told = "it was the master, and recovers as a replica" if rejoins else "a copy of the data is being made"
+        if far or preparation_variable(pod, SEEDED):
+            told = "a copy of the data is being made"
+        elif replaced_by(pod):
+            told = "it was the master, and recovers as a replica"
+        else:  # every pod prepares its data directory, and most keep what is on the disk
+            told = "its data directory is being prepared" if is_preparing(pod) else "its server is starting"
         return ActionResult(
             Ocf.OK, told, attributes=instance_attributes(ctx, SCORE_NEVER, f"{told}: {far}" if far else told, told)
         )

@@ -8,8 +8,8 @@ from itertools import pairwise
 from statistics import median
 
 from hamgr.api.requests import Sample
+from hamgr.api.spans import span
 from hamgr.cli.render.table import table
-from hamgr.cli.render.times import span
 
 
 @dataclass(frozen=True, slots=True)

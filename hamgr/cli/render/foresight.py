@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from hamgr.cli.render.times import span
+from hamgr.api.spans import span
 from hamgr.resources.planner.preview import Foresight
 
 _VERBS = {

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import tzinfo
-from math import ceil, floor
 from typing import NamedTuple
 
 from hamgr.api.causes import list_warnings
-from hamgr.api.downtimes import MOST_PAGES, PAGE_LINES, Page, Total
+from hamgr.api.downtimes import MOST_PAGES, PAGE_LINES, Page, Sum, Total
 from hamgr.api.incident import Incident, Outage, Step, text_of
+from hamgr.api.outage_words import round_bound
+from hamgr.api.part_names import reword_past
 from hamgr.api.short_ids import shorten_ids
+from hamgr.api.spans import span
 from hamgr.api.status import StatusDoc, some_of
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.problems import list_short_warnings
 from hamgr.cli.render.table import table
-from hamgr.cli.render.times import day_and_time, span, time_of_day
+from hamgr.cli.render.times import day_and_time, time_of_day
 
 _LONGEST = 200
 _LONGEST_REASON = 600  # a driver's error has its cause at the end
@@ -201,7 +204,10 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None, *, is
     for one in incidents:
         began = day_and_time(one.began, zone)
         outage = outage_in_short(one, is_short=is_short)
-        rows.append((str(one.id or "-"), began[:19] if is_short else began, outage, one.cause))
+        what = one.cause
+        if is_short and (names := list_interrupted(one)) not in what:
+            what = f"{names}: {what}"
+        rows.append((str(one.id or "-"), began[:19] if is_short else began, outage, what))
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=False)) + f"  {shortened(row[3])}"
@@ -211,15 +217,31 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None, *, is
 
 def render_totals(totals: Sequence[Total], *, is_short: bool = False) -> str:
     """A line for each workload or resource. is_short: in whole seconds."""
-    rows = []
-    for total in totals:
-        took_s = _round_bound(total.took_s, is_upper=total.has_upper_bounds) if is_short else total.took_s
-        if total.has_upper_bounds and total.has_lower_bounds:
-            downtime = f"about {span(took_s)}"
-        else:
-            downtime = f"{span(took_s)} {'at most' if total.has_upper_bounds else 'or more'}"
-        rows.append((total.resource, str(total.outages), downtime))
-    return table(rows, ("WORKLOAD", "OUTAGES", "TOTAL DOWNTIME"))
+    rows = [
+        (each.resource, *_format_sum(each.unplanned, is_short=is_short), *_format_sum(each.planned, is_short=is_short))
+        for each in totals
+    ]
+    return table(rows, ("WORKLOAD", "OUTAGES", "DOWNTIME", "PLANNED", "PLANNED DOWNTIME"))
+
+
+def _format_sum(total: Sum, *, is_short: bool) -> tuple[str, str]:
+    if not total.outages:
+        return "0", "-"
+    took_s = round_bound(total.took_s, is_upper=total.has_upper_bounds) if is_short else total.took_s
+    if total.has_upper_bounds and total.has_lower_bounds:
+        return str(total.outages), f"about {span(took_s)}"
+    return str(total.outages), f"{span(took_s)} {'at most' if total.has_upper_bounds else 'or more'}"
+
+
+def name_workloads(incident: Incident, doc: StatusDoc) -> Incident:
+    """Return the incident with workloads' names in its cause and its verdict. The timeline keeps the resources."""
+    cause, data = (reword_past(text, doc.adopted) for text in (incident.cause, incident.data))
+    return replace(incident, cause=cause, data=data)
+
+
+def list_interrupted(incident: Incident) -> str:
+    """Return the names of what was down."""
+    return some_of(list(dict.fromkeys(each.resource for each in incident.outages)))
 
 
 def describe_gaps(since: float, pages: Sequence[Page], logged_since: str | None, doc: StatusDoc) -> Iterator[str]:
@@ -234,7 +256,7 @@ def describe_gaps(since: float, pages: Sequence[Page], logged_since: str | None,
             f"Outages before {day_and_time(text_of(pages[0].partial_until))[:19]} may be missing: an earlier version "
             "of hamgr kept only the last few."
         )
-    if logged_since and logged_since > text_of(since) and not doc.has_only_workloads:
+    if logged_since and logged_since > text_of(since) and not doc.is_told_by_workloads:
         yield f"Of the cluster file's resources, incidents before {day_and_time(logged_since)[:19]} were dropped."
 
 
@@ -249,17 +271,13 @@ def outage_in_short(incident: Incident, *, is_short: bool = False) -> str:
 
 
 def round_outage(outage: Outage) -> int:
-    return _round_bound(outage.took_s or 0.0, is_upper=outage.served)
-
-
-def _round_bound(seconds: float, *, is_upper: bool) -> int:
-    """Round to whole seconds in the direction in which "at most" or "or more" stays true."""
-    return ceil(seconds) if is_upper else floor(seconds)
+    return round_bound(outage.took_s or 0.0, is_upper=outage.served)
 
 
 def what_next(incident: Incident, doc: StatusDoc, *, is_short: bool = False) -> list[str]:
     """What is left to do about it, by how the cluster is now."""
     resources = {outage.resource for outage in incident.outages}
+    resources |= {part for each in doc.adopted if each.id in resources for part in each.parts}
     select = list_short_warnings if is_short else list_warnings
     about = select(
         doc, lambda each: each.node in incident.nodes or each.resource in resources or not (each.node or each.resource)
@@ -270,7 +288,7 @@ def what_next(incident: Incident, doc: StatusDoc, *, is_short: bool = False) -> 
         return ["hamgr is still starting or moving resources: run `hamgr wait`, then `hamgr status`"]
     if doc.found:
         return ["nothing for this incident; `hamgr status` has other warnings"]
-    if doc.has_only_workloads:
+    if doc.is_told_by_workloads:
         return ["nothing: `hamgr status` has no warnings"]
     return ["nothing: all enabled resources are running and can fail over"]
 

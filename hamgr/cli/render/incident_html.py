@@ -7,9 +7,10 @@ from datetime import tzinfo
 from html import escape
 
 from hamgr.api.incident import Incident
+from hamgr.api.spans import span
 from hamgr.api.status import StatusDoc
 from hamgr.cli.render.incident import answers, label_step, phases, select_steps, shortened
-from hamgr.cli.render.times import span, time_of_day
+from hamgr.cli.render.times import time_of_day
 
 _NARROW = 9.0  # percent of the strip below which a label does not fit into its part
 _PAGE = """

@@ -14,7 +14,7 @@ from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
 from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
-from hamgr.resources.executor.sets import ALONE, BY_DISK, UNPROMOTED, is_in_step, needs_its_disk
+from hamgr.resources.executor.sets import ALONE, BY_DISK, PROMOTED, UNPROMOTED, is_in_step, needs_its_disk
 
 
 def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
@@ -45,6 +45,15 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
                 "lag": lag if has_lag else "",
                 "failover": failover if leaf.nodes else "",
             }
+
+
+def name_by_workload(row: dict[str, str], status: StatusDoc) -> dict[str, str]:
+    """Return an instance's row for a terminal. The number says which of a pair's claims it has."""
+    if (owner := status.find_owner(row["instance"])) is None:
+        return row
+    number = row["instance"].partition(":")[2]
+    role = {PROMOTED: "Primary", UNPROMOTED: "Replica"}.get(row["role"], row["role"])
+    return row | {"instance": f"{owner.id} ({number})" if number else owner.id, "role": role}
 
 
 def _describe_failover(

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 
 from hamgr.api.causes import list_warnings
+from hamgr.api.part_names import reword_findings
 from hamgr.api.status import CRITICAL, Finding, StatusDoc, some_of
+from hamgr.cli.render.adopted import list_views
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -51,9 +53,16 @@ def merge_maintenance(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def list_short_warnings(status: StatusDoc, is_wanted: Callable[[Finding], bool] = bool) -> list[Finding]:
-    """Return the status's warnings, as `list_warnings` does, with one for a drain and one for a maintenance."""
+    """Return the status's warnings, as `list_warnings` does, with one for a drain and one for a maintenance.
+
+    The outage of a pair or an adopted database comes first, and its resources have its workload's name.
+    """
+    views = list_views(status)
+    outages = [outage for view in views if (outage := view.report_outage())]
+    found = (each for each in status.found if not any(view.is_explained_by_outage(each) for view in views))
+    status = reword_findings(status.with_findings(found)) if views else status
     wanted = status.with_findings(merge_drains(merge_maintenance(filter(is_wanted, status.found))))
-    return list_warnings(wanted)
+    return [*filter(is_wanted, outages), *list_warnings(wanted)]
 
 
 def end_sentence(text: str) -> str:

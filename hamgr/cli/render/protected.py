@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from hamgr.api.codes import MOVING
+from hamgr.api.part_names import reword_findings
 from hamgr.api.status import MOST_OF_A_KIND, FailoverStatus, StatusDoc, WorkloadStatus, shorten
 from hamgr.api.verdict import Verdicts
 from hamgr.cib.text import escape_controls
+from hamgr.cli.render.adopted import list_views
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.problems import end_sentence, list_short_warnings
 from hamgr.cli.render.table import table
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
     from datetime import tzinfo
 
 WORKLOAD_TITLES = ("WORKLOAD", "READY", "NODE", "CAN FAIL OVER", "LAST FAILOVER")
+PAIR_TITLES = ("WORKLOAD", "PRIMARY", "REPLICA", "CAN FAIL OVER", "LAST FAILOVER")
 _BACKGROUND = ("slow-storage", "reclaim-policy-delete")  # the only notices that the short status leaves out
 _NOTICES_OF_A_KIND = 3
 _NOTHING_PROTECTED = (
@@ -32,11 +35,13 @@ def summarize(workload: WorkloadStatus) -> str:
 
 
 def describe_failover(workload: WorkloadStatus) -> Iterator[str]:
-    if (state := workload.failover) is None:
-        return
-    if state.phase != "ready":
+    if (state := workload.failover) is not None and state.phase != "ready":
         yield f"Failover: {state.phase} since {time_of_day(state.since)[:8]}: {state.reason}"
-    if state.last_at:
+    yield from describe_last_failover(state)
+
+
+def describe_last_failover(state: FailoverStatus | None) -> Iterator[str]:
+    if state is not None and state.last_at:
         yield f"Last failover: {day_and_time(state.last_at)[:19]}, from {state.last_from} to {state.last_to}"
 
 
@@ -51,7 +56,7 @@ def list_workload_rows(status: StatusDoc, zone: tzinfo | None = None) -> Iterato
     for each in status.protected:
         state, verdict = each.failover or FailoverStatus(), verdicts.judge_workload(each)
         answer = f"{verdict}: {state.phase}" if verdict.answer == MOVING and state.phase != "ready" else str(verdict)
-        last = f"{day_and_time(state.last_at, zone)[:19]} from {state.last_from}" if state.last_at else "-"
+        last = _name_last_failover(state, zone)
         yield [each.id, f"{len(each.ready)}/{each.replicas}", ",".join(_list_hosts(each)) or "-", answer, last]
 
 
@@ -61,27 +66,59 @@ def tabulate(status: StatusDoc, zone: tzinfo | None) -> str:
     return rows or "No workload is protected. To protect one: hamgr protect deployment/NAME"
 
 
-def render_short_status(status: StatusDoc, zone: tzinfo | None = None) -> str:
-    """Return the table, and what to do. The warnings below it give the reasons for its answers."""
+def list_short_rows(status: StatusDoc, zone: tzinfo | None = None) -> tuple[tuple[str, ...], list[list[str]]]:
+    """Return the titles and rows of all workloads. With a pair, its two servers take the place of READY and NODE."""
+    has_pair = any(each.is_pair for each in status.adopted)
     silent = {each.node for each in status.found if each.code == "node-silent"}
     rows = []
-    for name, ready, nodes, answer, last in list_workload_rows(status, zone):
-        is_in_doubt = not silent.isdisjoint(nodes.split(","))
-        shown = ["?", f"{nodes} (silent)"] if is_in_doubt else [ready, nodes]
-        rows.append([name, *shown, answer.partition(" (")[0], last])
-    workloads = table(rows, WORKLOAD_TITLES) or _NOTHING_PROTECTED
+    for workload, (name, ready, nodes, answer, last) in zip(
+        status.protected, list_workload_rows(status, zone), strict=True
+    ):
+        if not silent.isdisjoint(nodes.split(",")):
+            places = [f"{nodes} (silent)", "-"] if has_pair else ["?", f"{nodes} (silent)"]
+        elif has_pair:
+            places = [nodes if len(workload.ready) == workload.replicas else f"{nodes} ({ready} ready)", "-"]
+        else:
+            places = [ready, nodes]
+        rows.append([name, *places, answer, last])
+    for view in list_views(status):
+        primary = view.describe_primary()
+        is_silent = primary in silent
+        primary += " (silent)" * is_silent
+        if has_pair:
+            places = [primary, view.describe_replicas()]
+        else:
+            places = ["?" if is_silent else "1/1", primary] if view.primary else ["0/1", "-"]
+        last = _name_last_failover(view.workload.failover or FailoverStatus(), zone)
+        rows.append([view.workload.id, *places, view.describe_failover(), last])
+    return PAIR_TITLES if has_pair else WORKLOAD_TITLES, sorted(rows) if status.adopted else rows
+
+
+def _name_last_failover(state: FailoverStatus, zone: tzinfo | None) -> str:
+    return f"{day_and_time(state.last_at, zone)[:19]} from {state.last_from}" if state.last_at else "-"
+
+
+def render_short_status(status: StatusDoc, zone: tzinfo | None = None) -> str:
+    """Return the table, and what to do. The warnings below it give the reasons for its answers."""
+    titles, cells = list_short_rows(status, zone)
+    rows = [[*first, answer.partition(" (")[0], last] for *first, answer, last in cells]
+    workloads = table(rows, titles) or _NOTHING_PROTECTED
 
     found = list_short_warnings(status, lambda each: bool(rows) or each.code != "no-configuration")
-    warnings = shorten(found, MOST_OF_A_KIND)
-    lines = [f"{each.severity.upper()}: {each.text}" for each in warnings]
-    notices = (each for each in status.notices if each.code not in _BACKGROUND)
+    adopted = {each.id for each in status.adopted}
+    outages = [each for each in found if each.code == "workload-down" and each.resource in adopted]
+    first = shorten(outages, MOST_OF_A_KIND)
+    warnings = shorten((each for each in found if each not in outages), MOST_OF_A_KIND)
+    lines = [f"{each.severity.upper()}: {each.text}" for each in (*first, *warnings)]
+    notices = (each for each in reword_findings(status).notices if each.code not in _BACKGROUND)
     lines += (f"Note: {each.text}" for each in shorten(notices, _NOTICES_OF_A_KIND))
-    if status.protected and not lines:
+    if rows and not lines:
         lines.append("No warnings (--full shows details)")
-    advice = "\n".join(escape_controls(end_sentence(each)) for each in lines)
+    lines = [escape_controls(end_sentence(each)) for each in lines]
     if status.is_stale:
-        return f"{advice}\n\nThis is only the last known state:\n{workloads}"
-    return f"{workloads}\n\n{advice}".rstrip()
+        return "\n".join([*lines, "", "This is only the last known state:", workloads])
+    blocks = ("\n".join(lines[: len(first)]), workloads, "\n".join(lines[len(first) :]))
+    return "\n\n".join(filter(None, blocks))
 
 
 def list_pod_rows(status: StatusDoc) -> Iterator[dict[str, str]]:

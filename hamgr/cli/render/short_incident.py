@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping
 from datetime import tzinfo
 
 from hamgr.api.incident import Incident, Outage
+from hamgr.api.spans import span
 from hamgr.api.status import StatusDoc, some_of
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.incident import list_unknown_outages, round_outage, shortened, what_next
 from hamgr.cli.render.problems import end_sentence
-from hamgr.cli.render.times import name_moment, span
+from hamgr.cli.render.times import name_moment
 
 _PARTS = {
     "waiting": "waiting",
@@ -31,7 +32,8 @@ def render_short_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | Non
     lines = [_state_cause(incident, zone)]
     lines += (_state_outage(each, zone) for each in incident.outages)
     unknown = [f"Outage: {each}." for each in list_unknown_outages(incident, doc)]
-    lines += unknown if unknown or incident.outages else ["No protected workload was interrupted."]
+    subject = "workload" if doc.adopted else "protected workload"
+    lines += unknown if unknown or incident.outages else [f"No {subject} was interrupted."]
     if not incident.over and all(each.until or each.meant for each in incident.outages):
         lines.append("The incident is NOT over.")
     lines.append(_state_data(incident))

@@ -18,7 +18,7 @@ from hamgr.cluster.settings import ControllerSettings
 from hamgr.fencing.fencer.levels import volume
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import Obj, name_of, uid_of
+from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, Obj, labels_of, name_of, uid_of
 from hamgr.kube.pods import delete_gracefully, is_parked, node_of, of_resource
 from hamgr.leader.requests.protected import find_protected_target, sample_readiness
 from hamgr.leader.requests.refusal import Refusal
@@ -183,7 +183,8 @@ class Drills:
             running = [pod for pod in found if node_of(pod) and not is_parked(pod)]
             if not running:
                 raise Refusal(f"{order.target} has no running pod", Exit.UNAVAILABLE)
-            pod, at = running[0], time.time()
+            pod = next((each for each in running if labels_of(each).get(LABEL_ROLE) == ROLE_ACTIVE), running[0])
+            at = time.time()
             if order.fault == "pod":
                 delete_gracefully(kube, pod)
             else:

@@ -10,14 +10,16 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 
-from hamgr.alerts.message import PROTECTION, name_once
+from hamgr.alerts.message import PROTECTION
 from hamgr.alerts.sender import AlertSender
 from hamgr.api.codes import MOVING, NO, UNSURE, WAIT, YES
 from hamgr.api.events import Event
 from hamgr.api.incident import text_of
+from hamgr.api.part_names import name_once, reword
 from hamgr.api.status import StatusDoc, some_of
 from hamgr.api.verdict import Verdict, Verdicts
 from hamgr.leader.status.maintenance_reminder import MaintenanceReminder
+from hamgr.leader.status.replica_health import list_sets_without_replica
 from hamgr.store.errors import StoreFull, Unreadable
 from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
@@ -88,14 +90,15 @@ class ProtectionAlerts(Chore):
         known = self._told if self._sender.is_idle else dict.fromkeys(self._told, _OWED) | self._stored
         with suppress(StoreFull):  # people must hear of just that, at the price of a duplicate from the next leader
             self._save(known | dict.fromkeys(due, _OWED))
-        self._announce(due)
+        self._announce(due, status)
         if self._reminder is not None:
             self._reminder.remind(status)
 
     def _note(self, status: StatusDoc) -> None:
         lost = {each.resource: Verdict(_LABEL_LOST, (each,)) for each in status.found if each.code == _LABEL_LOST}
-        self._status, self._verdicts, now = status, dict(Verdicts(status).judge_all()) | lost, self._clock()
+        self._status, self._verdicts, now = status, dict(Verdicts(status).judge_workloads()) | lost, self._clock()
         doubted = {each.resource for each in status.found if each.code in _MAY_BE_DOWN}
+        doubted |= {*list_sets_without_replica(status), *(each.whole for each in status.adopted if each.is_down)}
         if silent := {each.node for each in status.found if each.code in _NODE_MAY_BE_DOWN}:
             doubted |= {each.id for each in status.protected if silent & {each.pods.get(p) for p in each.ready}}
         for name in {*self._verdicts, *self._told, *self._since}:
@@ -116,7 +119,7 @@ class ProtectionAlerts(Chore):
         is_flapping = sum(now - at < _FLAPS_WITHIN_S for at in self._cleared_at.get(name, ())) >= _FLAPS
         return now - since >= (FLAPPING_LASTS_S if state == YES and is_flapping else LASTS_S)
 
-    def _announce(self, names: Iterable[str]) -> None:
+    def _announce(self, names: Iterable[str], status: StatusDoc) -> None:
         by_cause: dict[str, list[str]] = defaultdict(list)
         for name in sorted(names):
             verdict = self._verdicts[name]
@@ -127,19 +130,21 @@ class ProtectionAlerts(Chore):
             else:
                 self._told[name] = verdict.answer
         for group in by_cause.values():
-            self._sender.tell(_describe(group, self._verdicts[group[0]], self._sender.now()))
+            self._sender.tell(_describe(group, self._verdicts[group[0]], status, self._sender.now()))
 
     def _save(self, value: Mapping[str, str]) -> None:
         if value != self._stored:
             self._stored = self._record.update(lambda _: value)
 
 
-def _describe(names: list[str], verdict: Verdict, now: float) -> Event:
+def _describe(subjects: list[str], verdict: Verdict, status: StatusDoc, now: float) -> Event:
+    names = [owner.id if (owner := status.find_owner(each)) else each for each in subjects]
     task, summary = _WORDS[verdict.answer]
     text, level, code = f"All clear: {some_of(names)} {summary}", "info", ""
     if verdict.reasons:
         reason = verdict.reasons[0]
         why = _HEADLINE.sub(lambda found: "it cannot restart either: " if found[1] else "", reason.text)
+        why = reword(why, status.adopted)
         text, level, code = f"{some_of(names)} {summary}: {why}", "warning", reason.code
         if len(names) > 1 and "/" in names[0] and names[0] in why:  # the details are those of the first
             text = name_once(f"{names[0]} {summary}: {why.rstrip('.')}. Likewise: {some_of(names[1:])}", names[0])

@@ -105,6 +105,20 @@ def catching_up(doc: StatusDoc) -> Iterator[Finding]:
         yield Finding(STANDBY_WARMING, text)
 
 
+def list_sets_without_replica(doc: StatusDoc) -> Iterator[str]:
+    """Yield each set of several servers that has no primary, or whose primary acknowledges writes alone."""
+    attributes = {node.name: node.attributes for node in doc.nodes if node.online and not node.unclean}
+    for top in doc.resources:
+        servers = [leaf for leaf in primitives(top) if leaf.purpose == REPLICA]
+        if not top.promotable or len(servers) < 2:
+            continue
+        running = [(leaf, attributes[node]) for leaf in servers for node in leaf.nodes if node in attributes]
+        has_primary = any(leaf.role == "Promoted" and not needs_its_disk(leaf.id, there) for leaf, there in running)
+        has_replica = any(leaf.role == "Unpromoted" and not (leaf.failed or leaf.pending) for leaf, _ in running)
+        if not (has_primary and has_replica):
+            yield top.id
+
+
 def agent_notes(doc: StatusDoc) -> Iterator[Finding]:
     """Yield a notice for each running instance whose agent has left a note."""
     attributes = {node.name: node.attributes for node in doc.nodes}

@@ -125,6 +125,7 @@ class Reporter:
         self._refusals = leader.resources.refusals
         self._held_fences = leader.held_fences
         self._leaving_nodes = leader.leaving_nodes
+        self._adopted = leader.adopted
         self._settings = settings
         self._peers = leader.resources.peers
         self._tested_devices = leader.device_reports.tested
@@ -336,6 +337,7 @@ class Reporter:
             ),
             transition=self._transition(),
             nodes=tuple(map(self._node, self._cluster.nodes)),
+            adopted=self._adopted.list_workloads(),
             notices=(*self._unseen_disks(), *self._notices()),
             findings=tuple(self._noticed()),
         )

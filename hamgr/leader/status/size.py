@@ -20,6 +20,7 @@ _KEPT = {  # entries of each list, in the order in which the lists are cut
     "warnings": 5,
     "findings": 5,
     "protected": 0,
+    "adopted": 0,
     "resources": 0,
     "nodes": 0,
 }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -12,6 +12,7 @@ from hamgr.api.codes import START_KILLED
 from hamgr.api.downtimes import Downtime
 from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP
 from hamgr.api.incident import seconds, text_of
+from hamgr.api.outage_words import describe_down, describe_still_down, describe_up
 from hamgr.api.status import FailoverStatus, Finding
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.event_recorder import EventRecorder
@@ -21,7 +22,6 @@ from hamgr.fencing.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.steps import Fence
-from hamgr.protect.reports.downtimes import Downtimes
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 
@@ -48,8 +48,10 @@ class Journal:
         self._catalog = catalog
         self._tell = tell
         self.last: dict[str, FailoverStatus] = {}
-        self.downtimes = Downtimes(cluster_state, now)
+        self.downtimes = cluster_state.downtimes
+        self._ordered: set[tuple[str, str]] = set()  # the workload and node of each outage that a drill or order began
         for event in recorder.workload_events:
+            self._note_order(event.code, event.resource, str(event.data.get("source", event.node)), event.data)
             if event.code == WORKLOAD_UP and not event.data.get("observed"):
                 source = str(event.data.get("source", event.node))
                 with suppress(ValueError):  # somebody has edited the log
@@ -57,23 +59,23 @@ class Journal:
 
     def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
         """start: what is known of the outage's beginning."""
-        text = f"{failover.workload} is down: {why}"
-        level = "info" if failover.is_planned else "warning"
+        text = describe_down(failover.workload, why)
+        level = "info" if failover.is_planned else "error" if start.get("unasked") else "warning"
         if (
             start.get("unasked")
             and not failover.is_observed
-            and (command := self._find_end_of_maintenance(failover.source))
+            and (command := self._cluster.find_end_of_maintenance(failover.source))
         ):
             start["waits_for"] = command
         self._emit(WORKLOAD_DOWN, text, failover, level=level, node=failover.source, **start)
         if not failover.is_planned:
             self._publish(workload, Note("NotServing" if failover.is_observed else "FailingOver", text))
 
-    def _find_end_of_maintenance(self, node: str) -> str:
-        """Return the command that ends the maintenance which covers the node, or ""."""
-        if self._cluster.options().maintenance:
-            return "hamgr maintenance off"
-        return f"hamgr maintenance off {node}" if self._cluster.in_maintenance(node) else ""
+    def _note_order(self, code: str, workload: str, source: str, data: Mapping[str, Any]) -> None:
+        if code == WORKLOAD_UP or data.get("unasked"):
+            self._ordered.discard((workload, source))
+        elif code == WORKLOAD_DOWN and not data.get("observed"):
+            self._ordered.add((workload, source))
 
     def record_step(
         self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False, bounds: Bounds | None = None
@@ -88,7 +90,7 @@ class Journal:
         failover.account.told_at = self._now()
 
         if failover.is_observed:
-            text = f"{failover.workload} is still down: {step.reason}"
+            text = describe_still_down(failover.workload, step.reason)
         else:
             text = f"failover of {failover.workload}, {step.phase}: {step.reason}"
         data = _describe_step(failover, bounds)
@@ -123,20 +125,22 @@ class Journal:
         """node: where it serves; empty if it is not wanted any more."""
         name = failover.workload
         source = failover.source
+        bounds = Bounds.read(end)
+        is_planned = failover.is_planned or (name, source) in self._ordered
         if not node:
             note = Note("FailoverEnded", f"{name} was scaled down, deleted or unprotected", "Normal")
         elif node == source or failover.is_observed:
-            note = Note("Recovered", f"{name} is ready again on {node}", "Normal")
+            note = Note("Recovered", describe_up(name, node, bounds), "Normal")
         else:
-            note = Note("FailedOver", f"{name} has failed over from {source} to {node}", "Normal")
+            note = Note("FailedOver", describe_up(name, node, bounds, source), "Normal")
         if "unanswered_since" in end:
             note = replace(note, message=f"{note.message}, but does not answer hamgr, so it may still be down")
         spent = dict(failover.account.spent)
         self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=spent, **end)
 
-        if bounds := Bounds.read(end):
+        if bounds:
             cause = failover.account.cause
-            self.downtimes.add(Downtime.of(name, bounds, cause, end["verdict"], is_planned=failover.is_planned))
+            self.downtimes.add(Downtime.of(name, bounds, cause, end["verdict"], is_planned=is_planned))
         if not failover.is_observed:
             self._remember(name, self._now(), source, node)
         if workload is not None and not failover.is_planned:
@@ -155,6 +159,7 @@ class Journal:
             data["observed"] = True
         if code != WORKLOAD_STEP and (unsynced := self._explain_unsynced_commits(failover.workload)):
             data.setdefault("unsynced", unsynced)
+        self._note_order(code, failover.workload, failover.source, data)
         self._recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
 
     def _explain_unsynced_commits(self, name: str) -> str:

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-STATE = "state-"
+from hamgr.cib.primaries import STATE
+
 REPLICA_STATE = "replica-state-"
 
 

@@ -12,11 +12,11 @@ from typing import Any, Protocol
 
 from hamgr.cib.history import set_attributes, was_promoted
 from hamgr.cib.model import NodeState
-from hamgr.cib.primaries import ALONE, BY_DISK, REPLICA_LAGS, fails_over_by_disk, needs_its_disk
+from hamgr.cib.primaries import ALONE, BY_DISK, REPLICA_LAGS, STATE, fails_over_by_disk, needs_its_disk
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 from hamgr.resources.executor.old_primary import OLD_PRIMARY
-from hamgr.resources.executor.replicas import REPLICA_STATE, STATE, ReplicaState, ReplicaStatus
+from hamgr.resources.executor.replicas import REPLICA_STATE, ReplicaState, ReplicaStatus
 
 __all__ = [
     "AILING",

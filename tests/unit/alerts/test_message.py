@@ -9,8 +9,9 @@ from datetime import datetime
 import pytest
 
 from hamgr import __version__
-from hamgr.alerts.message import body, environment, format_chat, message_of, name_once, timestamp
+from hamgr.alerts.message import body, environment, format_chat, message_of, timestamp
 from hamgr.api.events import Event
+from hamgr.api.part_names import name_once
 
 AT = "2026-12-22T03:00:00.123Z"
 

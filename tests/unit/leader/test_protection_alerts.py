@@ -4,7 +4,7 @@ import pytest
 from fixtures.checked_world import MemoryStore
 
 from hamgr.alerts.message import format_line, message_of
-from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.api.status import REPLICA, AdoptedWorkload, Finding, NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 from hamgr.leader.status.protection_alerts import FLAPPING_LASTS_S, KEY, LASTS_S, ProtectionAlerts
 from hamgr.store.errors import StoreFull
@@ -93,6 +93,33 @@ def test_the_all_clear_waits_until_the_workload_serves(site, code):
 def test_the_all_clear_waits_while_the_node_of_the_workloads_pod_may_be_down(site, code):
     site.hold("no-second-node")
     assert (site.hold(code, node="n1"), site.hold(code, node="n2")) == ([], [ALL_CLEAR])
+
+
+def test_a_pairs_all_clear_has_its_workloads_name_and_waits_for_the_replica(site):
+    def hold(replica_role, *findings):
+        servers = (
+            ResourceStatus("db-db:0", role="Promoted", nodes=("n1",), purpose=REPLICA),
+            ResourceStatus("db-db:1", role=replica_role, nodes=("n2",) * (replica_role != "Stopped"), purpose=REPLICA),
+        )
+        site.status = StatusDoc(
+            "c",
+            nodes=(NodeStatus("n1", online=True), NodeStatus("n2", online=True)),
+            resources=(
+                ResourceStatus("db-set", "clone", promotable=True, children=servers),
+                ResourceStatus("db-writes", nodes=("n1",)),
+            ),
+            adopted=(AdoptedWorkload("shop/deployment/db", "db-set", "db-db", is_pair=True, services=("db-writes",)),),
+            findings=findings,
+        )
+        site.sent = []
+        for _ in range(int(LASTS_S) + 2):
+            site.time += 1
+            site.alerts.run_once()
+        return [each.event.text for each in site.sent]
+
+    assert hold("Unpromoted", Finding("single-hamgrd", "why")) == ["shop/deployment/db cannot fail over: why"]
+    assert hold("Stopped") == []
+    assert hold("Unpromoted") == ["All clear: shop/deployment/db can fail over again"]
 
 
 def test_the_answer_is_not_yes_while_no_pod_serves(site):

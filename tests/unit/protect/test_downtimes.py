@@ -14,6 +14,7 @@ from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.cli import incident
 from hamgr.cli.exits import CommandError
 from hamgr.cli.published import PublishedStore
+from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.objects import DEPLOYMENT, POD
 from hamgr.store.eventlog import _key
 
@@ -64,7 +65,7 @@ def test_outages_are_listed_once_each_with_a_total_also_after_the_log_has_droppe
     interrupt(world, 2, 20)
     header, old, recent, _, _, total = list_incidents(world, monkeypatch, "1y").splitlines()
     assert (header.split()[0], old.split()[0], recent.split()[0].isdecimal()) == ("ID", "-", True)
-    assert total.split() == [DB, "2", "31", "s", "or", "more"]
+    assert total.split() == [DB, "2", "31", "s", "or", "more", "0", "-"]
     listed = json.loads(list_incidents(world, monkeypatch, "1y", "-o", "json"))
     assert [each["outages"][0]["took_s"] for each in listed] == [10.5, 20.5]
     assert len(json.loads(list_incidents(world, monkeypatch, "30d", "-o", "json"))) == 1
@@ -132,7 +133,7 @@ def test_the_total_includes_an_outage_that_ends_with_a_scale_to_zero(world, monk
     world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
     world.kube.remove(POD, "db-1")
     world.pass_time(2)
-    assert list_incidents(world, monkeypatch, "1y").splitlines()[-1].split() == [DB, "1", "30.5", "s", "or", "more"]
+    assert " ".join(list_incidents(world, monkeypatch, "1y").splitlines()[-1].split()) == f"{DB} 1 30.5 s or more 0 -"
 
 
 def test_incident_does_not_deny_an_outage_whose_details_were_dropped(world, monkeypatch):
@@ -148,3 +149,27 @@ def test_the_totals_of_the_text_are_available_as_json(world, monkeypatch):
     (total,) = json.loads(list_incidents(world, monkeypatch, "1y", "--totals", "-o", "json"))
     assert (total["resource"], total["outages"]) == (DB, 1)
     assert f"{total['took_s']:g} s" in list_incidents(world, monkeypatch, "1y").splitlines()[-1]
+
+
+@pytest.mark.parametrize("is_ordered", [True, False])
+def test_the_record_keeps_an_ordered_fence_apart_from_a_crash_across_leaders(world, is_ordered):
+    if is_ordered:
+        world.leader.fence_orders.fence_node("n3", reason("operator", user="anna"), "anna", ())
+    else:
+        world.crash("n3")
+    world.pass_time(20)
+    world.lead()
+    world.pass_time(1)
+    for record in list(world.fencer.running.values()):
+        world.end_fence(record)
+    world.kube.remove(POD, "db-1")
+    world.detach("db", "n3")
+    world.attach("db", "n2", attached=True)
+    world.add_pod("db", 2, "n2", {})
+    world.run_server("db-2")
+    world.pass_time(5)
+    ((line,),) = (page.lines for page in read_pages(world.etcd.values))
+    assert line.is_planned == is_ordered
+    down, up = (each for each in world.events if each.code in ("workload_down", "workload_up"))
+    assert down.level == ("warning" if is_ordered else "error")
+    assert up.text.startswith(f"{DB} has failed over from n3 to n2, after at ")

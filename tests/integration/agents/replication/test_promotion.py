@@ -292,7 +292,7 @@ def test_data_from_before_the_record_may_be_the_right_ones(databases: Databases)
     made.databases[1].sql("SET GLOBAL read_only = 1")
     made.databases[0].sql("RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''")
     made.gone = {1}  # it is started only after that
-    assert "the set is new, and is initialized with its data" in made.promote(0).reason
+    assert "the set is new, and begins with the data on its disk" in made.promote(0).reason
     made.gone = set()
     state = made.tend(1)
     assert (state.older, "--accept-loss" in state.told) == (True, True)

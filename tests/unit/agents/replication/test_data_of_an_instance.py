@@ -241,7 +241,10 @@ def test_a_long_copy_is_looked_after_by_the_monitor_and_holds_up_nothing_else(mo
     monkeypatch.setattr(agent, "_our_pod", lambda _ctx: pod)
     now[0] += 3600.0
     assert agent._is_copied(ctx, pod)
-    assert "a copy of the data is being made" in agent.monitor(ctx).reason
+    assert agent.monitor(ctx).reason == "its data directory is being prepared"  # it may be the existing disk
+    pod["status"]["podIP"] = "127.0.0.1"
+    monkeypatch.setattr("hamgr_agents.set_agent.start.copy_progress", lambda *_: "1 MB received")
+    assert agent.monitor(ctx).reason == "a copy of the data is being made"
     pod = starting(prepares=False)  # its server has the time of a start
     now[0] += 60.0
     assert agent._is_copied(ctx, pod)

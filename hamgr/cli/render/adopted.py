@@ -1,0 +1,148 @@
+"""Pairs and adopted databases in the short forms of `status`, `why` and `list`, and on the web page. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from hamgr.api.codes import MOVING, YES
+from hamgr.api.incident import seconds
+from hamgr.api.outage_words import describe_down
+from hamgr.api.status import CRITICAL, WARNING, AdoptedWorkload, Finding, ResourceStatus, StatusDoc
+from hamgr.api.verdict import Verdict, Verdicts
+from hamgr.cib.instances import base_of
+from hamgr.cib.primaries import ALONE, STATE, fails_over_by_disk
+
+TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_DOING = {
+    "waiting": "hamgr is preparing its next step",
+    "fencing": "hamgr is making sure that the old server cannot write",
+    "moving the disk": "its disk is being attached",
+    "starting": "its server is starting",
+}
+_PATIENCE_S = {"waiting": 20.0, "fencing": 120.0, "moving the disk": 120.0, "starting": 3600.0}
+"""For how long a phase is a reason to wait. After that, the status shows all that it knows."""
+_NEEDS_A_PERSON = (
+    *("api-silent", "fence-failed", "fence-leftover", "fencing-held", "held-up", "maintenance", "no-leader"),
+    *("node-barred", "resource-blocked", "resource-disabled", "resource-unmanaged", "status-old", "waits"),
+)
+_OF_THE_OUTAGE = (
+    *("failed-action", "master-alone", "no-failover", "no-second-node", "promotion-waits", "replica", "replica-lags"),
+    *("resource-ailing", "resource-down", "resource-failed", "resource-recovering", "resource-stopping"),
+    *("resource-unpromoted", "restart-waits", "slow-start"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class AdoptedView:
+    """One pair or adopted database in a status."""
+
+    status: StatusDoc
+    workload: AdoptedWorkload
+
+    @property
+    def servers(self) -> list[ResourceStatus]:
+        return [leaf for leaf in self.status.leaves() if base_of(leaf.id) == self.workload.server]
+
+    @property
+    def primary(self) -> ResourceStatus | None:
+        return next((each for each in self.servers if each.id == self.workload.primary and each.nodes), None)
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """None if it does not run, and is not failing over either."""
+        top = next((each for each in self.status.resources if each.id == self.workload.whole), None)
+        if top is None:
+            return None
+        if self.workload.is_down and self.is_recovering:
+            return Verdict(MOVING)
+        return Verdicts(self.status).judge_resource(top) if self.primary else None
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether hamgr is ending its outage, and needs nobody for that."""
+        state = self.workload.failover
+        if state is None or state.phase not in _PATIENCE_S:
+            return False
+        own = (each for each in self.status.found if not each.resource or self._owns(each))
+        if any(each.code in _NEEDS_A_PERSON for each in own):
+            return False
+        try:
+            return seconds(self.status.updated_at) - seconds(state.since) < _PATIENCE_S[state.phase]
+        except ValueError:
+            return False
+
+    def describe_primary(self) -> str:
+        if self.primary is not None:
+            return ",".join(self.primary.nodes)
+        return "down" if self.workload.is_down else "not ready"
+
+    def describe_replicas(self) -> str:
+        """While no server takes writes, both count as replicas."""
+        if not self.workload.is_pair:
+            return "-"
+        others = [each for each in self.servers if each is not self.primary]
+        running = [each for each in others if each.nodes]
+        return "; ".join(map(self._describe_replica, running)) or ("stopped" if others else "none")
+
+    def _describe_replica(self, replica: ResourceStatus) -> str:
+        node = next((each for each in self.status.nodes if each.name in replica.nodes), None)
+        if node is None or node.unclean or not node.online:
+            state = "lost"
+        elif replica.failed or replica.pending:
+            state = "failed" if replica.failed else replica.pending.lower()
+        elif self.primary is None:
+            state = "waiting"
+        else:  # the agent's words begin with the lag, and the warnings have the rest
+            note = node.attributes.get(f"{STATE}{replica.id}", "in sync")
+            state = note.partition(":")[0].partition(",")[0].partition(";")[0]
+        return f"{','.join(replica.nodes)}, {state}"
+
+    def describe_failover(self) -> str:
+        """Return whether it can fail over and, of a pair, how."""
+        verdict, primary = self.verdict, self.primary
+        if verdict is None:
+            return "-"
+        if verdict.answer != YES or primary is None or not self.workload.is_pair:
+            return str(verdict)
+        there = next((each.attributes for each in self.status.nodes if each.name in primary.nodes), {})
+        if fails_over_by_disk(primary.id, there):
+            return "yes, by its disk"
+        return "yes, after the replica's backlog" if there.get(f"{ALONE}{primary.id}") else "yes, by the replica"
+
+    def report_outage(self) -> Finding | None:
+        """Return the first line of the status during an outage. It never has a command."""
+        state = self.workload.failover
+        if state is None or not self.workload.is_down or self.status.is_stale:
+            return None
+        text = describe_down(self.workload.id, state.reason.partition("`")[0].rstrip(" .:;(") or "see below")
+        if self.is_recovering:
+            text += f". Wait: {_DOING[state.phase]}"
+        elif any(each.code == "resource-disabled" and self._owns(each) for each in self.status.found):
+            return None  # that finding says it all
+        severity = WARNING if self.workload.is_stop_planned and self.is_recovering else CRITICAL
+        return Finding("workload-down", text, severity, self.workload.id)
+
+    def is_explained_by_outage(self, finding: Finding) -> bool:
+        """Return whether the finding is a passing detail of a recovery. Some of those offer to give up data."""
+        is_detail = finding.code in _OF_THE_OUTAGE and self._owns(finding)
+        return is_detail and self.workload.is_down and self.is_recovering
+
+    def explain(self) -> Iterator[str]:
+        """Yield the first lines of `hamgr why`."""
+        name = self.workload.id
+        if outage := self.report_outage():
+            yield f"{outage.text}."
+        elif self.workload.is_pair:
+            yield f"{name} is a pair. Primary: {self.describe_primary()}. Replica: {self.describe_replicas()}."
+        else:
+            yield f"{name} is adopted: hamgr runs its pod. Node: {self.describe_primary()}."
+
+    def _owns(self, finding: Finding) -> bool:
+        return base_of(finding.resource) in self.workload.parts
+
+
+def list_views(status: StatusDoc) -> list[AdoptedView]:
+    return [AdoptedView(status, each) for each in status.adopted]

@@ -1,0 +1,1 @@
+"""What hamgr reports of pairs and adopted databases, under their workloads' names. No decision reads it."""

@@ -1,0 +1,272 @@
+"""A pair or an adopted database has one name, one row and one story of each outage."""
+
+from copy import deepcopy
+from dataclasses import replace
+
+import pytest
+from fixtures.leader_world import World, cluster_file, published_by, reporter_of
+from hamgr_sandbox.plain_workloads import make_deployment
+
+from hamgr.alerts.message import format_line, message_of
+from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
+from hamgr.api.incidents import incidents
+from hamgr.api.part_names import reword
+from hamgr.api.requests import Switchover
+from hamgr.api.status import CRITICAL, Finding, StatusDoc
+from hamgr.cib import history
+from hamgr.cib.model import Alert
+from hamgr.cli.render.protected import render_short_status
+from hamgr.cli.render.status import render_status
+from hamgr.fencing.fencer.status_view import as_status
+from hamgr.kube.objects import DEPLOYMENT
+from hamgr.leader.status.replica_health import list_sets_without_replica
+from hamgr.resources.adoption.pairing import PLAIN, Pairing
+from hamgr.resources.adoption.resources import add_group
+from hamgr.resources.adoption.workload import Workload
+from hamgr.web import pages
+from hamgr.web.source import Record
+
+EMPTY = "cluster: test\nnodes: [n1, n2, n3]\n"
+NAME = "shop/deployment/db"
+
+
+class Site(World):
+    """Keeps the events of all its leaders."""
+
+    def lead(self):
+        self.events = getattr(self, "events", [])
+        super().lead()
+        self.leader.recorder._write = self.events.append
+        self.leader.adopted._events.extend(self.events)
+
+    def report_scores(self):
+        for peer in self.parts.peers.of("db-db"):
+            if peer.node:
+                self.set_attributes(peer.node, {f"master-{peer.instance}": "100"})
+        self.transitions.reschedule("scores")
+        self.settle()
+
+    def set_attributes(self, node, values):
+        self.cluster_state.update(node, lambda state: history.set_attributes(state, values))
+
+    def find_node(self, role):
+        return next(each.node for each in self.parts.peers.of("db-db") if each.role == role)
+
+    def read_chat(self):
+        """Return what a recipient with the default selection has got about resources since the last call."""
+        new, self.read = self.events[getattr(self, "read", 0) :], len(self.events)
+        messages = (each for each in map(message_of, new) if each and each.kind == "resource")
+        return [format_line(each)[13:-1] for each in messages if each.selected_by & set(Alert("").select)]
+
+    def read_status(self):
+        leadership = type("Leadership", (), {"node": "n1", "token": None})()
+        document = StatusDoc.from_json(published_by(reporter_of(self, leadership)).to_json())
+        return document.with_findings(each for each in document.found if each.code != "missing-workload")
+
+    def list_incidents(self):
+        return incidents(enumerate(self.events, 1), list(map(as_status, self.leader.fences.records)))
+
+    def switch_over(self):
+        self.set_requests.switchover(Switchover("db-set"), "anna")
+        self.settle()
+
+
+def make_workload():
+    obj = deepcopy(make_deployment("db")[2])
+    obj["metadata"]["namespace"] = "shop"
+    return Workload(DEPLOYMENT, obj)
+
+
+def write_pair():
+    workload, empty = make_workload(), cluster_file(EMPTY)
+    return Pairing.plan(workload, PLAIN, empty).add_set(EMPTY, empty, workload, ["db"])
+
+
+@pytest.fixture
+def pair():
+    site = Site.at_rest(write_pair(), time=1_800_000_000.0)
+    site.report_scores()
+    site.first_messages = site.read_chat()
+    site.advance(600)
+    return site
+
+
+def lose_primary(site):
+    node = site.find_node("Promoted")
+    site.lose(node)
+    site.until(lambda: site.fencer.running)
+    return node
+
+
+def test_a_new_pair_is_announced_once(pair):
+    node = pair.find_node("Promoted")
+    assert pair.first_messages == [f"{NAME} is ready on {node} as the primary of a pair, with its own disk"]
+
+
+@pytest.mark.parametrize("has_new_leader", [False, True])
+def test_a_crash_is_two_messages_and_one_outage_of_the_same_length(pair, has_new_leader):
+    lost = lose_primary(pair)
+    assert pair.read_chat() == [f"ERROR: {NAME} is down: {lost} is lost"]
+    if has_new_leader:
+        pair.lead()
+    pair.advance(30)
+    pair.settle()
+
+    (incident,) = pair.list_incidents()
+    (outage,) = incident.outages
+    assert (outage.resource, outage.took_s > 30) == (NAME, True)
+    (message,) = pair.read_chat()
+    assert message.startswith(f"{NAME} has failed over from {lost} to {pair.find_node('Promoted')}, after at ")
+    (page,) = read_pages(pair.etcd.values)
+    assert [round(line.until - line.since, 3) for line in page.lines] == [outage.took_s]
+    assert add_older_outages([incident], [page]) == [incident]
+
+
+def test_the_totals_keep_a_switchover_apart_also_after_the_log_has_dropped_it(pair):
+    old = pair.find_node("Promoted")
+    pair.switch_over()
+    down, up = pair.read_chat()
+    assert down == f"{NAME} is down: a planned switchover from {old}"
+    assert up.startswith(f"{NAME} is ready again on {pair.find_node('Promoted')}, after at most ")
+    pair.advance(600)
+    lose_primary(pair)
+    pair.advance(30)
+    pair.settle()
+    for logged in (pair.list_incidents(), ()):
+        (total,) = sum_downtimes(add_older_outages(logged, read_pages(pair.etcd.values)), 0, pair.time)
+        assert (total.resource, total.unplanned.outages, total.planned.outages) == (NAME, 1, 1)
+        assert total.planned.took_s < 30 < total.unplanned.took_s
+
+
+def test_a_disabled_pair_counts_as_planned_downtime(pair):
+    enabled = pair.text
+    pair.apply(enabled.replace("clone-max: 2", "clone-max: 2, target-role: Stopped"))
+    pair.settle()
+    assert "Wait" not in render_short_status(pair.read_status())
+    pair.advance(3600)
+    pair.apply(enabled)
+    pair.settle()
+    pair.report_scores()
+    assert [each.startswith(("ERROR", "WARNING")) for each in pair.read_chat()] == [False, False]
+    recorded = read_pages(pair.etcd.values)
+    (total,) = sum_downtimes(add_older_outages(pair.list_incidents(), recorded), 0, pair.time, recorded)
+    assert (total.unplanned.outages, total.planned.outages, total.planned.took_s > 3600) == (0, 1, True)
+
+
+def test_single_operations_go_only_to_those_who_ask(pair):
+    pair.switch_over()
+    operations = [message_of(each) for each in pair.events if each.code == "operation"]
+    assert {word for each in operations for word in each.selected_by} == {"operations"}
+
+
+def test_a_failed_replica_is_reported_but_is_no_outage(pair):
+    node = pair.find_node("Unpromoted")
+    pair.report(next(op for op in pair.executor.recurring() if (op.resource, op.node) == ("db-db", node)), 1)
+    pair.settle()
+    (message,) = pair.read_chat()
+    assert message.startswith(f"WARNING: monitor of the replica of {NAME} on {node} failed")
+    assert not read_pages(pair.etcd.values)
+
+
+def test_a_failed_primary_is_one_error(pair):
+    node = pair.find_node("Promoted")
+    pair.report(next(op for op in pair.executor.recurring() if (op.resource, op.node) == ("db-db", node)), 9)
+    pair.advance()
+    assert pair.read_chat() == [f"ERROR: {NAME} is down: its check on {node} has failed"]
+
+
+def test_a_switchover_that_goes_wrong_becomes_an_error(pair):
+    pair.set_requests.switchover(Switchover("db-set"), "anna")
+    pair.until(lambda: pair.ops("promote", "db-db:0") or pair.ops("promote", "db-db:1"))
+    (op,) = (each for each in pair.ops("promote") if each.resource == "db-db")
+    pair.end(op, 1)
+    pair.advance()
+    assert pair.read_chat()[1:] == [f"ERROR: {NAME} is still down: its promote on {op.node} has failed"]
+
+
+def test_a_new_leader_and_its_probes_are_no_outage(pair):
+    pair.lead()
+    for node in ("n1", "n2", "n3"):
+        for name in ("db-db:0", "db-db:1", "db-writes"):
+            pair.cluster_state.update(node, lambda state, name=name: history.doubt(state, name, findable=True))
+    pair.settle()
+    assert pair.read_chat() == []
+
+
+def test_an_adopted_database_has_the_same_story():
+    site = Site.at_rest(add_group(EMPTY, cluster_file(EMPTY), make_workload(), ["db"]), time=1_800_000_000.0)
+    (node,) = site.where("db")
+    assert site.read_chat() == [f"{NAME} is ready on {node}, and hamgr runs it now"]
+    assert render_short_status(site.read_status()).splitlines()[1].split()[:3] == [NAME, "1/1", node]
+    site.advance(600)
+    site.lose(node)
+    site.settle()
+    down, up = site.read_chat()
+    assert (down, up.partition(" to ")[0]) == (
+        f"ERROR: {NAME} is down: {node} is lost",
+        f"{NAME} has failed over from {node}",
+    )
+    assert [each.resource for incident in site.list_incidents() for each in incident.outages] == [NAME]
+
+
+def test_a_set_with_its_own_names_keeps_them():
+    site = Site.at_rest(write_pair().replace("db-set", "orders"))
+    site.report_scores()
+    status = site.read_status()
+    assert (status.adopted, status.is_told_by_workloads) == ((), False)
+    assert any(each.startswith("promote of db-db:") for each in site.read_chat())
+
+
+def test_the_short_status_has_one_row_and_the_full_one_keeps_its_resources(pair):
+    primary, replica = pair.find_node("Promoted"), pair.find_node("Unpromoted")
+    pair.set_attributes(primary, dict.fromkeys(("by-disk-db-db:0", "by-disk-db-db:1"), "failover is disk"))
+    pair.set_attributes(replica, dict.fromkeys(("state-db-db:0", "state-db-db:1"), "40 s behind, backlog: 9"))
+    status = pair.read_status().with_findings(())
+    assert status.is_told_by_workloads
+    assert [" ".join(line.split()) for line in render_short_status(status).splitlines()[:2]] == [
+        "WORKLOAD PRIMARY REPLICA CAN FAIL OVER LAST FAILOVER",
+        f"{NAME} {primary} {replica}, 40 s behind yes, by its disk -",
+    ]
+    assert "Clone Set: db-set" in render_status(status)
+    page = pages.cluster(status, Record((), ()))
+    assert (NAME in page, "db-set" in page) == (True, False)
+
+
+def test_the_status_says_to_wait_and_offers_a_loss_only_once_the_failover_is_stuck(pair):
+    lost = lose_primary(pair)
+    way_out = "db-db:1 is not promoted. Only if that is lost: `hamgr switchover db-db n1 --accept-loss`"
+    refusal = Finding("resource-unpromoted", way_out, CRITICAL, "db-set")
+    text = render_short_status(pair.read_status().with_more([refusal]))
+    assert text.startswith(f"CRITICAL: {NAME} is down: {lost} is lost. Wait: ")
+    assert "--accept-loss" not in text
+    pair.advance()
+    pair.advance(200)
+    first, *others = render_short_status(pair.read_status().with_more([refusal])).splitlines()
+    assert first == f"CRITICAL: {NAME} is down: {lost} is lost."
+    assert any(f"`hamgr switchover {NAME} n1 --accept-loss`" in each for each in others)
+
+
+def test_no_all_clear_is_due_while_the_primary_is_alone(pair):
+    assert list(list_sets_without_replica(pair.read_status())) == []
+    lose_primary(pair)
+    pair.apply(pair.text.replace("[n1, n2, n3]", f"[{', '.join(sorted(pair.members))}]"))
+    pair.settle()
+    pair.set_attributes(pair.find_node("Promoted"), dict.fromkeys(("alone-db-db:0", "alone-db-db:1"), "yes"))
+    assert list(list_sets_without_replica(pair.read_status())) == ["db-set"]
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("db-set (db-data, db-db) is down: why", "the replica of NAME is down: why"),
+        ("db-db:1 lags behind db-db:0", "the replica of NAME lags behind the primary"),
+        ("db-data:1 waits for claim db-data", "the disk of the replica of NAME waits for claim db-data"),
+        ("`hamgr reseed db-db:1` or `hamgr reseed db-db:0`", "`hamgr reseed NAME` or `hamgr reseed db-db:0`"),
+        ("`hamgr enable db-set`, `hamgr enable db-db`", "`hamgr enable NAME`, `hamgr enable db-db`"),
+        ("db-set stays off n1; undo: hamgr clear db-set n1", "NAME stays off n1; undo: hamgr clear NAME n1"),
+        ("pod db-db-1-n2, cli-ban-db-set-on-n1", "pod db-db-1-n2, cli-ban-db-set-on-n1"),
+    ],
+)
+def test_texts_get_the_workloads_name_and_their_commands_still_do_the_same(pair, text, expected):
+    (workload,) = pair.leader.adopted.list_workloads()
+    assert reword(text, [replace(workload, primary="db-db:0")]) == expected.replace("NAME", NAME)
