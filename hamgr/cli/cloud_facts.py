@@ -6,12 +6,12 @@ Only named fields of each object are kept, so that no variable, argument or anno
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
-from hamgr.api.incident import text_of
+from hamgr.api.incident import Incident, text_of
 from hamgr.api.status import StatusDoc
 from hamgr.kube import attachers
 from hamgr.kube.errors import Forbidden, KubeError
@@ -80,10 +80,13 @@ class CloudFacts:
         return [_keep(obj, paths) for obj in self.objects[kind]]
 
 
-def collect_cloud_facts(kube: Kube, status: StatusDoc, incident_nodes: Collection[str], since: float) -> CloudFacts:
+def collect_cloud_facts(kube: Kube, status: StatusDoc, incidents: Sequence[Incident], since: float) -> CloudFacts:
     """Raises KubeError if the API server cannot be asked at all."""
     facts = CloudFacts(str(kube.get("/version").get("gitVersion")))
-    namespaces = {each.id.partition("/")[0] for each in status.protected} | {attachers.NAMESPACE, "default"}
+    incident_nodes = {node for each in incidents for node in each.nodes}
+    interrupted = {outage.resource for each in incidents for outage in each.outages if "/" in outage.resource}
+    workloads = interrupted | {each.id for each in status.protected}
+    namespaces = {each.partition("/")[0] for each in workloads} | {attachers.NAMESPACE, "default"}
 
     def read(kind: Kind) -> list[Obj]:
         return _list_readable(kube, kind, namespaces, facts.missing)
@@ -102,7 +105,7 @@ def collect_cloud_facts(kube: Kube, status: StatusDoc, incident_nodes: Collectio
     facts.objects[NODE] = read(NODE)
     facts.driver_pods = _select_driver_pods(pods, incident_nodes, facts.objects[VOLUME_ATTACHMENT])
     facts.objects[POD] = [*own, *facts.driver_pods]
-    facts.events = list(_select_events(events, facts, status, since))
+    facts.events = list(_select_events(events, facts, workloads, since))
     _read_logs(kube, facts, since)
     return facts
 
@@ -158,10 +161,10 @@ def _select_driver_pods(pods: list[Obj], incident_nodes: Collection[str], attach
     return controllers + [pod for pod in plugins if pod not in controllers]
 
 
-def _select_events(events: Iterable[Obj], facts: CloudFacts, status: StatusDoc, since: float) -> Iterator[Obj]:
+def _select_events(events: Iterable[Obj], facts: CloudFacts, workloads: Iterable[str], since: float) -> Iterator[Obj]:
     """The pod that died with a node is gone, and is known only by the beginning of its name."""
     known = {(kind.name, *_identify(obj)): obj for kind, objects in facts.objects.items() for obj in objects}
-    families = {(each.id.partition("/")[0], each.id.rpartition("/")[2]) for each in status.protected}
+    families = {(each.partition("/")[0], each.rpartition("/")[2]) for each in workloads}
     families |= {(namespace_of(pod), name_of(pod).rpartition("-")[0]) for pod in facts.objects[POD]}
     for event in events:
         about = event.get("involvedObject") or {}

@@ -42,6 +42,8 @@ _AT_A_TIME_S = 20.0
 _CALM_S = 3.0  # so long it has to be whole
 _LEFT_BEHIND = {"failed-action", "node-barred"}  # findings that a fault leaves behind when all is well again
 _TIMES = re.compile(r"(\d{1,2}):(\d{2})-(\d{1,2}):(\d{2})")
+_TRIAL = "trial"
+_TRIAL_TIMEOUT_S = 300.0
 _DEEDS = {
     "pod": "Delete the pod of {}",
     "container": "Kill the container of {}",
@@ -76,7 +78,7 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
 
 
 @click.command()
-@click.argument("fault", type=click.Choice(list(_DEEDS)))
+@click.argument("fault", type=click.Choice([*_DEEDS, _TRIAL]))
 @click.argument("what", required=False, default="", metavar="[WORKLOAD|RESOURCE|NODE]", shell_complete=NODE_OR_RESOURCE)
 @click.option(
     "--level", default="", help="Fencing level for a node: volume, or node to use its device  [default: as configured]"
@@ -88,22 +90,49 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
     show_default=True,
     help="A duration, or a time of day such as 02:00-04:00.",
 )
+@click.option("--node", default="", help="For a trial: the node that you will power off  [default: one without claims]")
+@click.option("--timeout", type=Span(), help="For a trial: how long the failover may take  [default: 5min]")
+@click.option("--clean", is_flag=True, help="For a trial: only remove what an earlier one has left.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask before interrupting clients.")
 @full_option()
-@output_option()
+@output_option("html")
 @click.pass_context
 def drill(
-    ctx: click.Context, fault: str, what: str, level: str, window: float, yes: bool, output: str, *, full: bool = False
+    ctx: click.Context,
+    fault: str,
+    what: str,
+    level: str,
+    window: float,
+    yes: bool,
+    output: str,
+    *,
+    full: bool = False,
+    node: str = "",
+    timeout: float | None = None,
+    clean: bool = False,
 ) -> int:
     """Inject a fault, and measure the downtime of the applications.
 
     For a protected workload: hamgr drill pod deployment/NAME
 
+    To prove a failover on your cloud without touching that workload: hamgr drill trial deployment/NAME. This creates a
+    scratch database like it, tells you which node to power off within the window, and ends with a pass or a fail.
+
     Each application's agent checks it throughout; a database's agent writes a row. A protected workload counts as
     serving while its pods are ready. The drill is refused when `hamgr status -s` is not OK, and outside the window.
     The result is recorded in `hamgr events`.
     """
+    if fault != _TRIAL and (node or timeout or clean or output == "html"):
+        raise click.UsageError("--node, --timeout, --clean and -o html apply only to a trial", ctx)
+    if clean:
+        from hamgr.cli.trial.run import clean_up
+
+        return clean_up(target(ctx), yes=yes)
     _check(ctx, fault, what, level, window)
+    if fault == _TRIAL:
+        from hamgr.cli.trial.run import Options, run_trial  # slow to import
+
+        return run_trial(target(ctx), Options(what, node, window, timeout or _TRIAL_TIMEOUT_S, yes, output))
     until = time.time() + window
     store = open_store(target(ctx))
     try:
@@ -146,6 +175,8 @@ def _document(away: tuple[Away, ...]) -> dict[str, Any]:
 
 
 def _check(ctx: click.Context, fault: str, what: str, level: str, window: float) -> None:
+    if fault == _TRIAL and not what:
+        raise click.UsageError("a trial takes the workload whose image and StorageClass it uses: deployment/NAME", ctx)
     if (fault == "leader") is bool(what):
         wanted = "no target: the current leader is killed" if what else f"a {'node' if fault == 'node' else 'resource'}"
         raise click.UsageError(f"the fault '{fault}' takes {wanted}", ctx)

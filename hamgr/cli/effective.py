@@ -11,11 +11,12 @@ import click
 import yaml
 
 from hamgr.api.exits import Exit
+from hamgr.api.status import StatusDoc
 from hamgr.cli.configured import BUILT_IN, FILE, PRESET, cluster_options
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
-from hamgr.cli.live import add_presets, read_live
+from hamgr.cli.live import Live, add_presets, read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
 from hamgr.clusterfile.fencing import Fencing
@@ -24,6 +25,7 @@ from hamgr.clusterfile.presets import OPTIONS
 from hamgr.clusterfile.schema import ClusterSection
 from hamgr.masking import hide_url_tokens
 from hamgr.store.revisions import current
+from hamgr.store.store import Store
 
 Row = tuple[str, Any, str]  # name, value and origin
 
@@ -37,8 +39,7 @@ def effective(ctx: click.Context, /, output: str) -> int:
         status = last_status(store)
         if not status.leader:
             raise CommandError("no leader has published its settings yet: see `hamgr status`", Exit.UNAVAILABLE)
-        live = read_live(store) if status.nodes or current(store) else None
-    file = live.cluster_file if live else add_presets(ClusterFile(ClusterSection()), status)
+        file, live = read_settings(store, status)
     options = cluster_options(live.cib() if live else file.to_cib(), int(time.time()))
     rows: list[Row] = [(f"options.{each.name}", each.value, each.origin) for each in options if each.name in OPTIONS]
     rows += (*_list_fencing(file), *_list_alerts(file))
@@ -51,6 +52,12 @@ def effective(ctx: click.Context, /, output: str) -> int:
     for finding in (each for each in status.findings if each.code == "preset-invalid"):
         click.echo(finding.text, err=True)
     return Exit.OK
+
+
+def read_settings(store: Store, status: StatusDoc) -> tuple[ClusterFile, Live | None]:
+    """Return the cluster file in force with Helm's values, and the running cluster if hamgr manages anything yet."""
+    live = read_live(store) if status.nodes or current(store) else None
+    return live.cluster_file if live else add_presets(ClusterFile(ClusterSection()), status), live
 
 
 def _list_fencing(file: ClusterFile) -> Iterator[Row]:

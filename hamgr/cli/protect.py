@@ -77,7 +77,7 @@ def _label_options(function: F) -> F:
     return function
 
 
-def _read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, str]:
+def read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, str]:
     """Return the object's kind, the object and its name in the status."""
     try:
         given, kind, name = parse_reference(reference)
@@ -170,7 +170,7 @@ def _prepare_fix(kube: Kube, name: str, kind: Kind, obj: Obj, *, adds_write_prob
 
 def _apply_with_fix(kube: Kube, patch: Patch, fix: Fix) -> None:
     """Send the patch only to the workload for which it was made: it may have changed while the questions waited."""
-    now = _read_object(kube, fix.name, "")[1]
+    now = read_object(kube, fix.name, "")[1]
     current = _prepare_fix(kube, fix.name, fix.kind, now, adds_write_probe=fix.adds_write_probe)
     current = replace(current, status=fix.status)
     current.check(is_dry_run=False)
@@ -273,7 +273,7 @@ def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, option
     if may_offer_recreate and (question or sys.stdin.isatty()):
         changes = replace(changes, sets_strategy=click.confirm(_OFFER_RECREATE, default=True, err=True))
     if changes.sets_strategy:  # a rollout may have begun while the questions waited
-        _may_set_recreate(offer.kind, _read_object(kube, name, "")[1], name, is_asked=True)
+        _may_set_recreate(offer.kind, read_object(kube, name, "")[1], name, is_asked=True)
     patch = _make_patch(offer, changes, allow_replicas=options.allow_replicas)
     if changes.has_patch:
         _apply_with_fix(kube, patch, offer)
@@ -327,7 +327,7 @@ def _protect_all(kube: Kube, where: Target, stack: ExitStack, namespace: str, op
     store = _open_leader(stack, where, is_dry_run=options.dry_run)
 
     def examine(name: str) -> Examination:
-        kind, obj, _ = _read_object(kube, name, "")
+        kind, obj, _ = read_object(kube, name, "")
         offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=False)
         return _examine(kube, where, store, offer, allow_replicas=False)
 
@@ -440,7 +440,7 @@ def protect(
     with open_as_user(where) as kube, ExitStack() as stack:
         if is_for_all:
             return _protect_all(kube, where, stack, _choose_namespace(kube, namespace), options)
-        kind, obj, name = _read_object(kube, workload, namespace)
+        kind, obj, name = read_object(kube, workload, namespace)
         offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=write_probe and kind is not PVC)
         return _protect_one(kube, where, stack, offer, options)
 
@@ -465,7 +465,7 @@ def unprotect(ctx: click.Context, /, *, workload: str, namespace: str, yes: bool
     It also dismisses the warning about a workload that has lost the label.
     """
     with open_as_user(target(ctx)) as kube:
-        kind, obj, name = _read_object(kube, workload, namespace)
+        kind, obj, name = read_object(kube, workload, namespace)
         annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: None, ANNOTATION_ACCEPT_LOSS: None}
         metadata = {"labels": {LABEL_PROTECT: None}, "annotations": annotations}
         patch, has_label = (

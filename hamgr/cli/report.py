@@ -268,9 +268,9 @@ def private_parameters() -> frozenset[str]:
 
 
 def _kubernetes(connect: Callable[[], Kube], store: Store, since: float, made: Report) -> None:
-    nodes = {node for one in read_incidents(store) if seconds(one.ended) >= since for node in one.nodes}
+    found = [one for one in read_incidents(store) if seconds(one.ended) >= since or not one.over]
     with closing(connect()) as kube:
-        facts = collect_cloud_facts(kube, published(store), nodes, since)
+        facts = collect_cloud_facts(kube, published(store), found, since)
     made.missing += facts.missing
     made.text("kubernetes/ticket.txt", render_ticket(facts.version, facts.objects, facts.driver_pods))
     made.text("kubernetes/events.txt", render_kubernetes_events(facts.events))

@@ -39,7 +39,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "options": ("hamgr.cli.show", "options", "Show the cluster options in effect."),
     "incident": ("hamgr.cli.incident", "incident", "Show an outage: its cause, length and effect on the data."),
     "report": ("hamgr.cli.report", "report", "Collect logs and records in an archive, without secrets."),
-    "drill": ("hamgr.cli.drill", "drill", "Inject a fault and measure the outage."),
+    "drill": ("hamgr.cli.drill", "drill", "Inject a fault, or try a real node loss, and measure it."),
     "debug": ("hamgr.cli.debug", "debug", "Run one action of a resource's agent, and show its steps."),
     "trace": ("hamgr.cli.debug", "trace", "Show a resource's actions live."),
     "fence": ("hamgr.cli.fence", "fence", "Make sure that a node or a pod cannot write any more."),

@@ -35,6 +35,7 @@ IDLE = "trap exit TERM; sleep infinity & wait"
 # These need a cloud. test_power_fence.py tests the power fence against imitations of the clouds.
 NOT_RUN = {"kubectl hamgr fence test power-fence", "kubectl hamgr fence NODE --level node"}
 NOT_RUN |= {"helm template | kubectl apply"}  # names a way to install, which test_starting_over.py tests
+NOT_RUN |= {"kubectl hamgr drill trial deployment/mariadb -n shop"}  # test_first_hour.py runs it
 # Kubernetes replaces these in a drain or a failover. They may come and go, but must not have a mark of hamgr's.
 TRANSIENT = {"Pod", "VolumeAttachment"}
 

@@ -62,6 +62,8 @@ TABLE = (
     ("incident --last --since 2h", USAGE, "ID, --last and --since cannot be combined: give one of them"),
     ("status --watch -s", USAGE, "--simple and --watch cannot be combined: choose one"),
     ("drill leader n1", USAGE, "the fault 'leader' takes no target: the current leader is killed"),
+    ("drill trial", USAGE, "a trial takes the workload whose image and StorageClass it uses"),
+    ("drill pod db --node n1", USAGE, "apply only to a trial"),
     ("drill node", USAGE, "the fault 'node' takes a node"),
     ("drill pod db --level volume", USAGE, "--level applies only to the fault 'node'"),
     # values

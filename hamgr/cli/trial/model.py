@@ -1,0 +1,111 @@
+"""What a trial copies from the owner's workload. It only reads that workload."""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import dataclass
+
+from kubernetes.utils.quantity import parse_quantity
+
+from hamgr.api.exits import Exit
+from hamgr.cli.exits import CommandError
+from hamgr.kube.affinity import copy_node_rules
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import POD, PV, PVC, Obj, listed_in, name_of
+from hamgr.protect.workloads.commit_sync.container import join_path
+from hamgr.protect.workloads.data_directory import locate_data
+from hamgr.protect.workloads.known_images import MYSQL, POSTGRES, Engine
+from hamgr.protect.workloads.main_server import Container
+from hamgr.protect.workloads.workload import Workload
+
+_LARGEST_DISK = "20Gi"  # some clouds have no smaller one
+_REQUESTS, _LIMITS = {"cpu": "100m", "memory": "256Mi"}, {"cpu": "1", "memory": "1Gi"}
+_IDENTITY = ("runAsUser", "runAsGroup", "runAsNonRoot", "allowPrivilegeEscalation", "capabilities", "seccompProfile")
+
+
+@dataclass(frozen=True, slots=True)
+class Model:
+    """claim: the spec of the scratch claim. mount: where the image wants it.
+
+    pod, container: the fields of a pod and of a container that let the image run in this namespace.
+    """
+
+    workload: str
+    namespace: str
+    image: str
+    engine: Engine
+    claim: Obj
+    mount: Obj
+    pod: Obj
+    container: Obj
+
+    @property
+    def storage_class(self) -> str:
+        return str(self.claim["storageClassName"])
+
+
+def read_model(kube: Kube, unread: Workload) -> Model:
+    """unread: without its pods. Raises CommandError, KubeError."""
+    workload = Workload.collect(unread.kind, unread.obj, kube.list(POD.collection(unread.namespace)).items)
+    pod = next(iter(workload.list_server_pods()), None)
+    if pod is None:
+        raise _refuse(workload, "it has no pod")
+    server = workload.find_main_container(pod)
+    if server is None or not server.claim_paths:
+        raise _refuse(workload, "its pod mounts no claim")
+    if server.engine is None or server.engine.name not in (MYSQL, POSTGRES):
+        raise _refuse(workload, f"a trial needs MariaDB, MySQL or PostgreSQL, and its image is {server.spec['image']}")
+    spec, mount = pod["spec"], _find_data_mount(server)
+    (volume,) = (each for each in listed_in(spec, "volumes") if each["name"] == mount["name"])
+    claim = kube.get(PVC.path(volume["persistentVolumeClaim"]["claimName"], workload.namespace))
+    return Model(
+        workload=workload.id,
+        namespace=workload.namespace,
+        image=server.spec["image"],
+        engine=server.engine,
+        claim=_copy_claim(kube, workload, claim),
+        mount={"mountPath": _choose_mount_path(server)} | ({"subPath": "data"} if mount.get("subPath") else {}),
+        pod=copy_node_rules(spec) | {key: spec[key] for key in ("imagePullSecrets", "securityContext") if key in spec},
+        container=_copy_container(server.spec),
+    )
+
+
+def _copy_container(spec: Obj) -> Obj:
+    """A quota may demand the kinds of limit that the workload has. Their sizes could leave no node with room."""
+    security = {key: value for key, value in (spec.get("securityContext") or {}).items() if key in _IDENTITY}
+    limits = {key: value for key, value in _LIMITS.items() if key in (spec.get("resources", {}).get("limits") or ())}
+    return {"securityContext": security, "resources": {"requests": _REQUESTS, "limits": limits}}
+
+
+def _refuse(workload: Workload, why: str) -> CommandError:
+    return CommandError(f"cannot model a trial on {workload.id}: {why}", Exit.UNAVAILABLE)
+
+
+def _find_data_mount(server: Container) -> Obj:
+    directory = locate_data(server)
+    path = server.find_mount(directory.path) if directory else ""
+    path = path if path in server.claim_paths else server.claim_paths[0]
+    mounts = listed_in(server.spec, "volumeMounts")
+    return next(each for each in mounts if join_path("/", each["mountPath"]) == path)
+
+
+def _choose_mount_path(server: Container) -> str:
+    """MariaDB and MySQL start by their image's entry point, with its default directory."""
+    if not server.engine or server.engine.name == POSTGRES:
+        return "/trial"
+    layouts = server.image.layouts
+    layout = next((each for each in layouts if server.keeps(each.directory)), layouts[0])
+    return layout.volume or posixpath.dirname(layout.directory)
+
+
+def _copy_claim(kube: Kube, workload: Workload, claim: Obj) -> Obj:
+    spec = claim["spec"]
+    if not (storage_class := spec.get("storageClassName")):
+        raise _refuse(workload, f"claim {name_of(claim)} has no StorageClass that could create another disk")
+    for pv in kube.list(PV.collection()).items:
+        if pv["spec"].get("storageClassName") == storage_class and not pv["spec"].get("claimRef"):
+            why = f"the scratch claim could be bound to the unused PersistentVolume {name_of(pv)}, and overwrite it"
+            raise _refuse(workload, why)
+    size = min(spec["resources"]["requests"]["storage"], _LARGEST_DISK, key=parse_quantity)
+    requests = {"requests": {"storage": size}}
+    return {"storageClassName": storage_class, "accessModes": spec["accessModes"], "resources": requests}

@@ -1,0 +1,266 @@
+"""The steps of a trial, and what it tells the owner between them. It stops no machine."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import click
+
+from hamgr.api.exits import Exit
+from hamgr.api.incident import Incident, text_of
+from hamgr.api.status import StatusDoc, some_of
+from hamgr.cli.absence import open_running_store
+from hamgr.cli.connection import Target, open_store
+from hamgr.cli.effective import read_settings
+from hamgr.cli.exits import CommandError
+from hamgr.cli.incident import read_incidents
+from hamgr.cli.kubectl_words import given_namespace
+from hamgr.cli.kubernetes import open_as_user
+from hamgr.cli.leader_client import confirm
+from hamgr.cli.name_check import published
+from hamgr.cli.output import TEXT, as_document
+from hamgr.cli.protect import read_object
+from hamgr.cli.published import PublishedStore
+from hamgr.cli.screen import fitted
+from hamgr.cli.status import fetch_checked
+from hamgr.cli.trial.model import Model, read_model
+from hamgr.cli.trial.node_choice import choose_node, explain_writers, list_other_pods
+from hamgr.cli.trial.render import render_html, render_text
+from hamgr.cli.trial.result import Result, find_outage, judge_trial
+from hamgr.cli.trial.scratch import (
+    LABEL_TRIAL,
+    Scratch,
+    begin_scratch,
+    create_objects,
+    find_scratches,
+    list_scratch_volumes,
+    remove_scratch,
+)
+from hamgr.cli.trial.start import SETUP_S, start_database
+from hamgr.cli.trial.watch import ATTACHED, DETACHED, DETACHING, LOST, SERVING, Watch
+from hamgr.clusterfile.fencing import levels_for
+from hamgr.kube.errors import KubeError
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import machine_ids
+from hamgr.kube.objects import NODE, POD, Obj, is_terminating, labels_of, name_of
+from hamgr.protect.workloads.workload import Workload
+from hamgr.store.errors import StoreError
+from hamgr.store.store import Store
+
+_LOOK_S = 0.5
+_RECORD_S = 30.0  # for hamgr to record the end of the outage
+_REMOVAL_S = 60.0
+_HARMLESS = ("no-configuration", "fence-failed")  # nothing is protected yet; an earlier trial has failed
+_NEWS = {
+    LOST: "The node or its pod is lost.",
+    DETACHING: "The disk is being detached.",
+    DETACHED: "The disk is detached.",
+    ATTACHED: "The disk is attached to another node.",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    """window_s: for the owner to power the node off. timeout_s: for the failover."""
+
+    workload: str
+    node: str
+    window_s: float
+    timeout_s: float
+    yes: bool
+    output: str
+
+
+def run_trial(where: Target, options: Options) -> int:
+    with open_as_user(where) as kube:
+        kind, obj, _ = read_object(kube, options.workload, given_namespace())
+        _remove_leftovers(kube, yes=options.yes)
+        model = read_model(kube, Workload(kind, obj, ()))
+        with closing(open_running_store(where, open_store)) as store:
+            status, pods = _require_calm(store), _list_other_pods(kube)
+            node = choose_node(kube.list(NODE.collection()).items, pods, model.pod, options.node)
+            _say(*_describe_plan(model, node, pods, status), _describe_power_fence(store, status, name_of(node)))
+            confirm("Create the scratch database?", options.yes)
+            scratch, result = begin_scratch(kube, model.namespace), None
+            try:
+                result = _try_node_loss(kube, store, scratch, model, node, options)
+                _publish(result, options.output)
+            finally:
+                is_stuck = result is not None and result.rows_lost is None and result.incident is not None
+                _remove(kube, [scratch], 0 if is_stuck else _REMOVAL_S)
+    return Exit.OK if result.passed else Exit.ERROR
+
+
+def clean_up(where: Target, *, yes: bool) -> int:
+    """Only remove what earlier trials have left. This needs no hamgrd."""
+    with open_as_user(where) as kube:
+        if not find_scratches(kube) and not list_scratch_volumes(kube):
+            _say("No trial has left anything.")
+        elif not _remove_leftovers(kube, yes=yes):
+            return Exit.ERROR
+    return Exit.OK
+
+
+def _say(*lines: str) -> None:
+    click.echo(fitted("\n".join(lines)), err=True)
+
+
+def _require_calm(store: Store) -> StatusDoc:
+    if isinstance(store, PublishedStore):
+        store.refuse_change()
+    status = fetch_checked(store)
+    if warning := next((each.text for each in status.found if each.code not in _HARMLESS), ""):
+        raise CommandError(f"cannot start a trial while the cluster has warnings: {warning}", Exit.UNAVAILABLE)
+    return status
+
+
+def _list_other_pods(kube: Kube) -> list[Obj]:
+    return [pod for pod in kube.list(POD.collection()).items if LABEL_TRIAL not in labels_of(pod)]
+
+
+def _name_machine(node: Obj) -> str:
+    return next(iter(machine_ids(node)), name_of(node))
+
+
+def _describe_plan(model: Model, node: Obj, pods: list[Obj], status: StatusDoc) -> Iterator[str]:
+    size = model.claim["resources"]["requests"]["storage"]
+    yield (
+        f"The trial creates a scratch database in namespace {model.namespace}, with the image {model.image} and a new "
+        f"{size} disk of StorageClass {model.storage_class}, and a client. It does not touch {model.workload}."
+    )
+    yield f"You will then power off node {name_of(node)} (machine {_name_machine(node)}). That also ends these pods:"
+    yield from (f"  {each}" for each in list(list_other_pods(node, pods, status)) or ["none"])
+
+
+def _describe_power_fence(store: Store, status: StatusDoc, node: str) -> str:
+    file = read_settings(store, status)[0]
+    attributes = next((each.attributes for each in status.nodes if each.name == node), {})
+    levels = {each.level for each in levels_for(file.fencing, node, attributes)}
+    if file.presets.power_fence is not None or levels - {"volume", "manual"}:
+        return "This command stops no machine, but a power fence is configured: hamgr MAY STOP OR RESTART that machine."
+    return "This command stops no machine. No power fence is configured, so hamgr stops none either."
+
+
+def _try_node_loss(kube: Kube, store: Store, scratch: Scratch, model: Model, node: Obj, options: Options) -> Result:
+    name, machine = name_of(node), _name_machine(node)
+    version, planned = str(kube.get("/version").get("gitVersion")), _list_other_pods(kube)
+    _say(f"Starting {scratch.workload} on {name}. Leave the node running for now.")
+    create_objects(kube, scratch, model, name, 2 * SETUP_S + options.window_s + options.timeout_s)
+    watch = start_database(kube, store, scratch, model, name)
+    pods, status = _list_other_pods(kube), published(store)
+    if not options.node and (writer := explain_writers(node, pods)):
+        raise CommandError(f"do not power off {name}: {writer} now. Repeat the trial", Exit.UNAVAILABLE)
+    known = set(list_other_pods(node, planned, status))
+    if arrived := [each for each in list_other_pods(node, pods, status) if each not in known]:
+        _say(f"These pods have started on {name} meanwhile: {some_of(arrived)}.")
+    _say(
+        f"Power off node {name} now, without a shutdown: force a stop of machine {machine} in your cloud's console, or "
+        "run `echo o > /proc/sysrq-trigger` on it as root.",
+        "To test a machine that hangs, freeze it instead: `sysctl kernel.panic=0; echo c > /proc/sysrq-trigger`.",
+        f"Waiting up to {options.window_s:.0f} s. Ctrl-C ends the trial, and removes its objects.",
+    )
+    _follow(kube, watch, options)
+    incident, waits_for = _fetch_record(store, watch)
+    facts = Result(
+        date=text_of(time.time()),
+        workload=model.workload,
+        image=model.image,
+        storage_class=model.storage_class,
+        driver=watch.volume.driver,
+        kubernetes=version,
+        hamgr=status.version,
+        node=name,
+        machine=machine,
+        disk=watch.volume.handle,
+    )
+    return judge_trial(facts, watch, incident, waits_for)
+
+
+def _follow(kube: Kube, watch: Watch, options: Options) -> None:
+    """Return when the database serves again, or the time is up. Raises KubeError if the last look has failed."""
+    deadline, checks_before = time.monotonic() + options.window_s, watch.rows.checks
+    while SERVING not in watch.reached:
+        is_last, before = time.monotonic() > deadline, set(watch.reached)
+        try:
+            watch.look(kube)
+            watch.check_rows(kube, checks_before)
+        except KubeError:  # the API server's way to the kubelets may have died with the node
+            if is_last:
+                raise
+        for stage in (each for each in _NEWS if each in watch.reached and each not in before):
+            _say(f"{time.strftime('%T')} {_NEWS[stage]}")
+        if LOST in watch.reached.keys() - before:
+            deadline = time.monotonic() + options.timeout_s
+        elif is_last:
+            return
+        time.sleep(_LOOK_S)
+
+
+def _fetch_record(store: Store, watch: Watch) -> tuple[Incident | None, str]:
+    """Return hamgr's incident, and what its failover waits for. A hamgr that cannot be asked has neither."""
+    workload, incident, waits_for = watch.scratch.workload, None, ""
+    deadline = time.monotonic() + (_RECORD_S if SERVING in watch.reached else 0)
+    while True:
+        with suppress(StoreError, CommandError):
+            incident = next((each for each in reversed(read_incidents(store)) if find_outage(each, workload)), None)
+            failovers = (each.failover for each in published(store).protected if each.id == workload)
+            waits_for = next((each.reason for each in failovers if each), "")
+        outage = find_outage(incident, workload)
+        if (outage and outage.until) or time.monotonic() > deadline:
+            return incident, waits_for
+        time.sleep(_LOOK_S)
+
+
+def _publish(result: Result, output: str) -> None:
+    """A trial is hard to repeat, so its result is also saved in both other forms."""
+    forms = {"json": as_document(asdict(result), "json"), "html": render_html(result)}
+    click.echo(
+        fitted(render_text(result)) if output == TEXT else forms.get(output) or as_document(asdict(result), output)
+    )
+    stem = f"hamgr-trial-{result.date[:19].replace('-', '').replace(':', '')}Z"
+    try:
+        for suffix, text in forms.items():
+            Path(f"{stem}.{suffix}").write_text(f"{text}\n", encoding="utf-8")
+        _say(f"Saved as {stem}.json and {stem}.html.")
+    except OSError as error:
+        _say(f"Cannot save the result as {error.filename}: {error.strerror}.")
+
+
+def _remove_leftovers(kube: Kube, *, yes: bool) -> bool:
+    """Return whether nothing is left."""
+    scratches = find_scratches(kube)
+    for each in (each for each in scratches if not is_terminating(each.owner)):
+        began = each.owner["metadata"]["creationTimestamp"]
+        confirm(f"Remove {each.workload} and its disk, from the trial that began at {began}?", yes)
+    return not (scratches or list_scratch_volumes(kube)) or _remove(kube, scratches, _REMOVAL_S)
+
+
+def _remove(kube: Kube, scratches: list[Scratch], patience_s: float) -> bool:
+    """Return whether everything is gone within that time."""
+    _say("Removing the trial's objects.")
+    deadline = time.monotonic() + patience_s
+    try:
+        for scratch in scratches:
+            remove_scratch(kube, scratch)
+        while (left := _list_leftovers(kube)) and time.monotonic() < deadline:
+            time.sleep(_LOOK_S)
+    except KubeError as error:
+        _say(f"Cannot remove them: {error}. Run `hamgr drill trial --clean` later.")
+        return False
+    if left:
+        _say(
+            f"Kubernetes is still deleting {some_of(left)}. That may need the node to be back or deleted. "
+            "`hamgr drill trial --clean` checks it."
+        )
+    else:
+        _say("Removed them, with the disk.")
+    return not left
+
+
+def _list_leftovers(kube: Kube) -> list[str]:
+    volumes = (f"PersistentVolume {name_of(pv)}" for pv in list_scratch_volumes(kube))
+    return [*(f"the objects of {each.namespace}/{each.name}" for each in find_scratches(kube)), *volumes]
