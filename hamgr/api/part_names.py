@@ -72,6 +72,7 @@ def name_once(text: str, name: str) -> str:
 def _reword_one(text: str, workload: AdoptedWorkload) -> str:
     names = "|".join(map(re.escape, sorted(workload.parts, key=len, reverse=True)))
     mention = _NAME.format(f"(?P<part>{names})")
+    more = rf"(?P<more>(?:, (?:{names})(?::\d+)?(?![\w/-]))+)?"
     members = rf"(?P<members> \((?:(?:{names})(?:, )?)+\)(?P<is_down>(?= is (?:down|stopped)))?)?"
 
     def replace_mention(found: re.Match[str]) -> str:
@@ -81,9 +82,12 @@ def _reword_one(text: str, workload: AdoptedWorkload) -> str:
             return found[0]
         if found["is_down"] is not None and workload.is_pair and workload.primary:
             return f"the replica of {workload.id}"
+        if found["more"]:  # such as a disk, its server and their Service
+            numbers = set(re.findall(r":(\d+)", found[0]))
+            return _name_part(workload, workload.server, numbers.pop() if len(numbers) == 1 else None)
         return _name_part(workload, found["part"], found["number"])
 
-    return re.sub(rf"{_COMMAND}|(?P<other>(?i:{_OTHER_THING}))?{mention}{members}", replace_mention, text)
+    return re.sub(rf"{_COMMAND}|(?P<other>(?i:{_OTHER_THING}))?{mention}{more}{members}", replace_mention, text)
 
 
 def _name_part(workload: AdoptedWorkload, part: str, number: str | None) -> str:

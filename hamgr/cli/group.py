@@ -99,11 +99,15 @@ class LazyGroup(click.Group):
 
 
 def _reword_refusal(error: Exception) -> None:
-    from hamgr.cli.typed_workload import reword_typed
+    from hamgr.cli.typed_workload import get_typed, reword_typed
+
+    if get_typed() is None:
+        return
     from hamgr.store.errors import StoreError
+    from hamgr.store.requests import RequestRefused
 
     if isinstance(error, CommandError | StoreError):
-        error.args = (reword_typed(str(error), may_have_switched=True),)
+        error.args = (reword_typed(str(error), may_have_switched=not isinstance(error, RequestRefused)),)
 
 
 def _instead(name: str, known: Sequence[str]) -> str:

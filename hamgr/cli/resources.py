@@ -50,7 +50,10 @@ def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait
             cleaned += ask(target(ctx), replace(request, resource=service)).cleaned
 
     def said(answer: Cleaned) -> str:
-        return "\n".join(f"cleaned up {entry}" for entry in (*answer.cleaned, *cleaned)) or nothing
+        entries = [*answer.cleaned, *cleaned]
+        if typed:
+            entries = sorted({f"{typed.id} on {entry.rpartition(' on ')[2]}" for entry in entries})
+        return "\n".join(f"cleaned up {entry}" for entry in entries) or nothing
 
     return carry_out(ctx, request, said, output, wait_s)
 

@@ -121,9 +121,12 @@ def _fold_resources(rows: list[dict[str, Any]], status: StatusDoc) -> Iterator[d
 
 
 def _fold_nodes(rows: list[dict[str, Any]], status: StatusDoc) -> Iterator[dict[str, Any]]:
+    """A Service is on record on some node, but runs nothing there."""
+    hidden = {FENCING_ID, *(name for each in status.adopted for name in (*each.services, *each.read_services))}
     for row in rows:
-        names = (owner.id if (owner := status.find_owner(name)) else name for name in row["runs"])
-        yield row | {"runs": [name for name in dict.fromkeys(names) if name != FENCING_ID]}
+        running = (name for name in row["runs"] if name not in hidden)
+        names = (owner.id if (owner := status.find_owner(name)) else name for name in running)
+        yield row | {"runs": list(dict.fromkeys(names))}
 
 
 def _nodes(live: Live) -> Iterator[dict[str, Any]]:

@@ -14,6 +14,7 @@ import pytest
 from fixtures.mariadb_cluster import running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
 
+from hamgr.cli.render.protected import render_short_status
 from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
@@ -73,6 +74,10 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
             told += count
             return [(each["level"], each["text"]) for each in list_own()[told - count : told]]
 
+        def await_replica():
+            stage.await_pair()
+            stage.wait(lambda: ", in sync " in render_short_status(stage.status()), PATIENCE_S, "the replica")
+
         def list_own():
             return [each for each in messages if each["kind"] == "resource" and each["resource"] == NAME]
 
@@ -83,7 +88,7 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
         stage.order("apply", "-f", str(file), "--yes")
         assert re.search(rf"^{NAME} +1/1 ", show("status"), re.MULTILINE)
         stage.order("replicate", stage.workload, "--yes")
-        stage.await_pair()
+        await_replica()
         first = node_of(stage.find_primary())
         ((_, text),) = await_story(1)
         assert text.startswith(f"{NAME} is ready on {first} as the primary of a pair, with its own disk")
@@ -92,7 +97,7 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
         for command in (("why", *TYPED), ("list",), ("list", "instances"), ("list", "nodes")):
             assert NAME in show(*command)
         show("refresh", *TYPED, "--wait")
-        stage.await_pair()
+        await_replica()
 
         stage.sandbox.crash(first)
         assert await_story(1) == [("error", f"{NAME} is down: {first} is lost")]
@@ -104,7 +109,7 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
         show("status")
         assert f"{NAME} was down for {length}" in show("incident")
         stage.sandbox.start(first)
-        stage.await_pair()
+        await_replica()
 
         before = node_of(stage.find_primary())
         assert f"{NAME} on n" in show("switchover", *TYPED)
@@ -115,10 +120,16 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
         (total,) = json.loads(stage.run("incident", "--since", "1h", "--totals", "-o", "json")[1])
         assert (total["resource"], total["unplanned"]["outages"], total["planned"]["outages"]) == (NAME, 1, 1)
 
-        stage.await_pair()
+        await_replica()
         assert show("restart", *TYPED, "--wait").startswith(f"{NAME} is being restarted")
-        stage.await_pair()
+        await_replica()
         assert [level for level, _ in await_story(2)] == ["info", "info"]
+        assert NAME in show("doctor")
+        assert NAME in show("drill", "pod", *TYPED, "--yes")
+        await_story(2)
+        assert [each["drill"] for each in list_own()[-2:]] == [True, True]
+        await_replica()
+        show("incident", "--since", "1h")
         assert show("reseed", *TYPED).startswith(f"the replica of {NAME} is being reseeded")
         show("status")
         assert len(list_own()) == told

@@ -54,6 +54,7 @@ def run(monkeypatch, capsys):
         requests.append(request)
         raise Sent
 
+    monkeypatch.setattr("hamgr.cli.resources.carry_out_through", send)
     monkeypatch.setattr(carry_out, "carry_out_through", send)
     monkeypatch.setattr("hamgr.cli.switchover.switch", send)
     monkeypatch.setattr("hamgr.cli.orders.carry_out", lambda ctx, request, *_: send(None, request))

@@ -259,6 +259,7 @@ def test_no_all_clear_is_due_while_the_primary_is_alone(pair):
     ("text", "expected"),
     [
         ("db-set (db-data, db-db) is down: why", "the replica of NAME is down: why"),
+        ("db-data:0, db-db:0, db-writes cannot start", "the primary of NAME cannot start"),
         ("db-db:1 lags behind db-db:0", "the replica of NAME lags behind the primary"),
         ("db-data:1 waits for claim db-data", "the disk of the replica of NAME waits for claim db-data"),
         ("`hamgr reseed db-db:1` or `hamgr reseed db-db:0`", "`hamgr reseed NAME` or `hamgr reseed db-db:0`"),
