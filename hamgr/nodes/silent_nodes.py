@@ -68,19 +68,27 @@ class SilentNodes:
         self.awaited.update(awaited)
         return awaited
 
-    def _is_awaited(self, node: str, now: float) -> bool:
-        file = self._cluster.file
+    def has_time_left(self, node: str) -> bool:
+        """Whether a silent node would still be awaited, had it not been fenced before a disk there was protected."""
+        wait_s = self._choose_patience(node).total_wait_s
+        return wait_s > 0 and 0 < self._observations.get_verdict(node).silent_s < wait_s + DETECTION_S
+
+    def _choose_patience(self, node: str) -> Patience:
+        file, obj = self._cluster.file, self._observations.node_object(node)
         if file is None or self._observations.promise(node) is not None:  # it ends its instances itself
-            return False
-        if is_declared_off(self._observations.node_object(node) or {}):
-            return False
-        patience = choose_patience(
+            return Patience()
+        if is_declared_off(obj or {}):
+            return Patience()
+        return choose_patience(
             file.fencing,
             self._cluster_state.state(node),
             self._timing.estimate(may_guess=True),
             self._timing.estimate_protected(node, may_guess=True),
         )
-        if not (wait_s := patience.total_wait_s):
+
+    def _is_awaited(self, node: str, now: float) -> bool:
+        file, patience = self._cluster.file, self._choose_patience(node)
+        if file is None or not (wait_s := patience.total_wait_s):
             return False
         silence = self._silences.get(node) or self._measure_silence(node, now)
         # If its heartbeats are back at the last moment, its member lease still needs a renewal.

@@ -169,7 +169,8 @@ class Host(Machine):
 
     def heal(self) -> None:
         """Undo every `partition`. Idempotent."""
-        self._set_cuts([])
+        with self.hold_power():
+            self._set_cuts([])
 
     def _set_cuts(self, cuts: Sequence[Cut]) -> None:
         if self._network is None or self.process():  # a crashed node's cable is cut when it is plugged in again

@@ -165,6 +165,7 @@ class Failovers:
             fence_live_node=self._fence_live_node,
             permission=self._permission,
             dead_nodes=dead_nodes,
+            has_time_left=self._nodes.silent_nodes.has_time_left,
             records=records,
         )
 

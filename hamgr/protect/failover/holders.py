@@ -61,6 +61,7 @@ class Holders:
         fence_live_node: FenceLiveNode,
         permission: Permission,
         dead_nodes: frozenset[str],
+        has_time_left: Callable[[str], bool],
         records: Sequence[FenceRecord],
     ) -> None:
         self._settings = settings
@@ -76,6 +77,7 @@ class Holders:
         self.records = list(records)
         self._refusals: dict[str, Reason | None] = {}
         self.dead_nodes = dead_nodes
+        self._has_time_left = has_time_left
         sound = observations.read_nodes().ready - self.dead_nodes
         self.losses: dict[str, Loss] = {}
         for node, membership in cluster_state.memberships.items():
@@ -145,6 +147,9 @@ class Holders:
         hold = self._permission.explain_refusal(target, placement, refusal)
         if hold or isinstance(target, str):
             return replace(holder, hold=hold)
+        is_latecomer = loss is Loss.FENCED and not any(map(failover.is_named_by, filter(failover.is_recent, here)))
+        if is_latecomer and self._observations.node_object(node) and self._has_time_left(node):
+            return replace(holder, hold=f"hamgr waits in case node {node} responds again")
         fence = self._choose_fence(placement, here)
         has_power = bool(self._judge.list_power_levels(node))
         if has_power and (loss is Loss.LOST or refusal is not None):  # the fence of the node escalates by itself

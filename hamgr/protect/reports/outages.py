@@ -79,7 +79,8 @@ class Outages:
         start = None if is_backdated and found.start and not found.start.is_bound else found.start
         self._begin(failover, found.workload, found.why, start, data)
         if found.is_over:
-            self._note_time_without_leader(failover, found.workload, 0.0)
+            # The news may be old, as from a kubelet that was cut off from the API server.
+            self._note_unseen_time(failover, found.workload, 0.0, max(self._leads_since, self._now() - PROOF_S))
 
     def record_beginning(self, news: WentDown) -> None:
         beginning = self._beginnings.find(news)
@@ -217,13 +218,13 @@ class Outages:
         self._open_ledgers(failover, None, None)
         if workload is not None:
             watched_until = max(failover.account.watched_until, self._last_leader_watched_until)
-            self._note_time_without_leader(failover, workload, watched_until)
+            self._note_unseen_time(failover, workload, watched_until, self._leads_since)
 
-    def _note_time_without_leader(self, failover: Failover, workload: Workload, watched_until: float) -> None:
-        """A pod that was Ready before this leader came may have served since then, or since the last leader left."""
+    def _note_unseen_time(self, failover: Failover, workload: Workload, watched_until: float, seen_from: float) -> None:
+        """A pod that was Ready before this leader could see it may have served since then, or since the last left."""
         for claim in failover.list_ledgers():
             ready_at = [Run.of(pod).ready_at for pod in _select_users(workload.pods, claim) if is_ready(pod)]
-            if ready_at and min(ready_at) + 1 < self._leads_since:  # Kubernetes rounds down to whole seconds
+            if ready_at and min(ready_at) + 1 < seen_from:  # Kubernetes rounds down to whole seconds
                 ledger = self._ledgers.get(failover.workload, claim)
                 ledger.spans = _spans.extend(ledger.spans, Seen.NOT, max(min(ready_at), watched_until))
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from hamgr.api.status import Finding, some_of
-from hamgr.kube.objects import PVC, name_of
+from hamgr.kube.objects import POD, PVC, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.takers import ANNOTATION_SHARED, ClaimWriters, has_started
 from hamgr.protect.reports.journal import Journal
@@ -23,17 +23,22 @@ class Overlaps:
         self._journal = journal
         self._note_in_ledger = note_in_ledger
         self._checked: list[Workload] = []
+        self._unlabelled: list[Workload] = []  # a manifest that drops the label may drop the strategy Recreate too
+        self._pod_changes: int | None = None
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
         """Record each new overlap. Return whether the findings have changed."""
         workloads = self._catalog.list_workloads()
-        if workloads is self._checked:
+        pod_changes = self._catalog.cache.changes(POD) if self._unlabelled else None
+        if workloads is self._checked and pod_changes == self._pod_changes:
             return False
-        self._checked = workloads
+        missing = {each.id for each in (*self._checked, *self._unlabelled)} - {each.id for each in workloads}
+        self._unlabelled = self._catalog.list_unlabelled(sorted(missing))
+        self._checked, self._pod_changes = workloads, pod_changes
         before = self.findings
         self.findings = []
-        for workload in workloads:
+        for workload in (*workloads, *self._unlabelled):
             if len(workload.pods) < 2 or sum(map(has_started, workload.pods)) < 2:
                 continue
             for claim, finding in self._report(workload):

@@ -25,6 +25,7 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
+    annotations_of,
     labels_of,
     name_of,
     namespace_of,
@@ -33,7 +34,14 @@ from hamgr.kube.platform_pods import select_platform_pods
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import Claim, claims_of, written_claims
 from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
-from hamgr.protect.workloads.workload import Placement, Workload, group_pods, list_placements
+from hamgr.protect.workloads.workload import (
+    ANNOTATION_UNPROTECTED,
+    Placement,
+    Workload,
+    group_pods,
+    list_placements,
+    parse_reference,
+)
 
 _PROBE_S = 3600.0  # the main cache already tells whether the API server answers
 _FEW = 50
@@ -173,6 +181,17 @@ class Catalog:
     def list_claim_users(self, namespace: str | None = None) -> list[tuple[Kind, Obj]]:
         """Return the Deployments and StatefulSets that could create a pod with a claim, protected or not."""
         return [(kind, obj) for kind in WORKLOAD_KINDS for obj in self._labelled.list(kind, namespace)]
+
+    def list_unlabelled(self, names: Collection[str]) -> list[Workload]:
+        """Return those of the workloads that still use a claim, and have lost the label other than by `unprotect`."""
+        found = []
+        for namespace, kind, name in map(parse_reference, names):
+            obj = self._labelled.get(kind, name, namespace) if kind in WORKLOAD_KINDS else None
+            if not obj or labels_of(obj).get(LABEL_PROTECT) == "true" or ANNOTATION_UNPROTECTED in annotations_of(obj):
+                continue
+            pods = group_pods(self.cache.list(POD, namespace))[kind, namespace, name]
+            found.append(Workload(kind, obj, tuple(pods)))
+        return found
 
     def _count_label_changes(self) -> tuple[int, int]:
         return self._labelled.changes(*WORKLOAD_KINDS), self.cache.changes(PVC)

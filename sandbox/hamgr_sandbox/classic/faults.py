@@ -47,8 +47,8 @@ def repair(pair: DatabasePair, writer: Writer, give_up: Callable[[], object] = b
     """Undo all faults, and boot nodes that are off. Return the database's node once it takes writes again."""
     for node in pair.nodes:
         host = pair.sandbox.host(node)
+        host.heal()
         with host.hold_power():
-            host.heal()
             if host.process():
                 host.thaw()
     since = time.monotonic()
