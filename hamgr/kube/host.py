@@ -78,12 +78,13 @@ class HostView:
 
 def mounted_volumes(mountinfo: str) -> list[tuple[str, str, frozenset[str]]]:
     """Each PersistentVolume that a pod has mounted as a file system, where, and that file system's options; in the text
-    of a mountinfo file. Where pods have a file system each, one that takes writes counts: the others are readers'."""
+    of a mountinfo file. Where pods have a file system each, one that takes writes counts. The others belong to
+    readers, or are left over from an earlier attachment."""
     mounted: dict[str, tuple[str, str, frozenset[str]]] = {}
     for point, options in mounts_with_options(mountinfo):
         head, found, tail = point.partition(_BOUND)
         pv, _, rest = tail.partition("/")
-        if found and head and rest == "mount" and (pv not in mounted or "ro" in mounted[pv][2]):
+        if found and head and rest == "mount" and (pv not in mounted or mounted[pv][2] & _DEAD):
             mounted[pv] = pv, point, options
     return list(mounted.values())
 

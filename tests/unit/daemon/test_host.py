@@ -138,6 +138,12 @@ def test_the_disks_of_pods_are_found_once_each() -> None:
     assert list(found) == [("pv-1", bound, frozenset({"rw", "emergency_ro"}))]
 
 
+def test_a_dead_mount_of_an_earlier_attachment_does_not_hide_the_working_one():
+    old, new = (f"/var/lib/kubelet/pods/{uid}/volumes/kubernetes.io~csi/pv-1/mount" for uid in ("u1", "u2"))
+    found = mounted_volumes(f"{table(old)}3 2 7:1 / {new} rw - ext4 /dev/sdb rw\n")
+    assert found == [("pv-1", new, frozenset({"rw"}))]
+
+
 def test_what_is_full_goes_by_the_size_of_the_disk() -> None:
     assert [room_needed(size) >> 20 for size in (64 << 20, GIB, 4 * GIB, 1000 * GIB)] == [4, 10, 40, 64]
 
