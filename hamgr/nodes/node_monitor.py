@@ -21,7 +21,7 @@ from hamgr.nodes.observations import NodeObservations
 from hamgr.nodes.probes import Probes
 from hamgr.nodes.samples import Channel, Key, Result
 from hamgr.nodes.silent_nodes import SilentNodes
-from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, STALE_S, SUSPECT_S
+from hamgr.nodes.times import DIAL_S, LATE_S, PAUSE_S, REPORTING_S, STALE_S, SUSPECT_S
 from hamgr.nodes.verdict import Facts, Limits, judge
 
 _VISITS_PER_ROUND = 8
@@ -191,6 +191,8 @@ class NodeMonitor:
             return f"the hamgrd of {node} still has its lease, but does not answer the leader"
         if membership is MembershipState.MEMBER and node not in self.silent_nodes.awaited and self._is_stale(node):
             return f"the leader has had no heartbeat from {node} for several seconds"
+        if membership is MembershipState.MEMBER and self._hides_protected_pods(node):
+            return f"the kubelet of {node} has stopped renewing its Lease, so the status of its pods may be outdated"
         if membership is MembershipState.KUBELET:
             if self._observations.get_verdict(node).late_s and self._observations.sends_heartbeats(node):
                 return f"node {node} has lost the control plane, but its hamgrd still answers"
@@ -207,6 +209,12 @@ class NodeMonitor:
         """After a pause of this daemon no silence counts yet, but an old heartbeat shows nothing either."""
         age_s = self._observations.read_signs(node).measure_age_s(Channel.HEARTBEAT)
         return STALE_S <= age_s < inf and not self._observations.sends_heartbeats(node)
+
+    def _hides_protected_pods(self, node: str) -> bool:
+        """A kubelet that has stalled would neither restart nor report a server that ends."""
+        if node in self.silent_nodes.awaited or not self._has_protected_pod(node):
+            return False
+        return (self._observations.read_signs(node).unrenewed_s or 0.0) > REPORTING_S
 
     def _has_protected_pod(self, node: str) -> bool:
         return self._protected is not None and self._protected.has_pod_on(node)
