@@ -68,7 +68,7 @@ class LabelWatch(Chore):
             self._looked_at = {name: at for name, at in self._looked_at.items() if name not in labelled}
             self._deleted_at = {name: at for name, at in self._deleted_at.items() if name not in labelled}
             self._save()
-            missing = sorted(self._expected - labelled)
+            self._catalog.missing = missing = sorted(self._expected - labelled)
         for name in (each for each in missing if now - self._looked_at.get(each, -inf) >= _LOOK_AGAIN_S):
             self._look_at(name)
 

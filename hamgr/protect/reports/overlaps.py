@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from hamgr.api.status import Finding, some_of
-from hamgr.kube.objects import POD, PVC, name_of
+from hamgr.kube.objects import PVC, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.takers import ANNOTATION_SHARED, ClaimWriters, has_started
 from hamgr.protect.reports.journal import Journal
@@ -23,22 +23,19 @@ class Overlaps:
         self._journal = journal
         self._note_in_ledger = note_in_ledger
         self._checked: list[Workload] = []
-        self._unlabelled: list[Workload] = []  # a manifest that drops the label may drop the strategy Recreate too
-        self._pod_changes: int | None = None
+        self._unlabelled: list[Workload] = []
         self.findings: list[Finding] = []
 
     def advance(self) -> bool:
         """Record each new overlap. Return whether the findings have changed."""
         workloads = self._catalog.list_workloads()
-        pod_changes = self._catalog.cache.changes(POD) if self._unlabelled else None
-        if workloads is self._checked and pod_changes == self._pod_changes:
+        unlabelled = self._catalog.list_unlabelled()  # a manifest without the label may lack the strategy Recreate too
+        if workloads is self._checked and unlabelled == self._unlabelled:
             return False
-        missing = {each.id for each in (*self._checked, *self._unlabelled)} - {each.id for each in workloads}
-        self._unlabelled = self._catalog.list_unlabelled(sorted(missing))
-        self._checked, self._pod_changes = workloads, pod_changes
+        self._checked, self._unlabelled = workloads, unlabelled
         before = self.findings
         self.findings = []
-        for workload in (*workloads, *self._unlabelled):
+        for workload in (*workloads, *unlabelled):
             if len(workload.pods) < 2 or sum(map(has_started, workload.pods)) < 2:
                 continue
             for claim, finding in self._report(workload):

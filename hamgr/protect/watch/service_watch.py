@@ -13,7 +13,7 @@ from hamgr.cluster.state import ClusterState
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
-from hamgr.kube.pods import PodState, is_of_job, judge_pod, node_of
+from hamgr.kube.pods import PodState, is_of_job, is_ready, judge_pod, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
 from hamgr.nodes.observations import NodeObservations
@@ -438,7 +438,9 @@ class ServiceWatch:
         """pod: the one that served, as it is now, unless it is gone or has ended."""
         if pod is not None and not is_terminating(pod):
             why = self.failed_pods.get(uid_of(pod)) or judge_pod(pod).why or f"pod {name_of(pod)} was restarted"
-            return Interruption(workload, frozenset(claims_of(pod)), pod, why, self._find_start(last, pod))
+            is_over = is_ready(pod) and last.run is not None and Run.of(pod).ready_at > last.run.ready_at
+            start = self._find_start(last, pod)
+            return Interruption(workload, frozenset(claims_of(pod)), pod, why, start, is_over=is_over)
         return None if self._now() - since < _DELETION_S else self._describe_deletion(workload, last, since)
 
     def _describe_deletion(self, workload: Workload, service: Service, since: float) -> Interruption:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from math import inf
@@ -25,7 +25,6 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
-    annotations_of,
     labels_of,
     name_of,
     namespace_of,
@@ -35,7 +34,6 @@ from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import Claim, claims_of, written_claims
 from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
 from hamgr.protect.workloads.workload import (
-    ANNOTATION_UNPROTECTED,
     Placement,
     Workload,
     group_pods,
@@ -93,6 +91,7 @@ class Catalog:
         self._index, self._paused_until = _Index(), -inf
         self._joined: object = None  # the counts of changes that the index has
         self._reusable = Memo[dict[tuple[Kind, str, str], Workload]]()
+        self.missing: Sequence[str] = ()  # the workloads that were protected, and are not now; the leader sets it
         self._dns_pods = Memo[list[Obj]]()
 
     def watch_diskless_pods(self) -> None:
@@ -182,12 +181,12 @@ class Catalog:
         """Return the Deployments and StatefulSets that could create a pod with a claim, protected or not."""
         return [(kind, obj) for kind in WORKLOAD_KINDS for obj in self._labelled.list(kind, namespace)]
 
-    def list_unlabelled(self, names: Collection[str]) -> list[Workload]:
-        """Return those of the workloads that still use a claim, and have lost the label other than by `unprotect`."""
+    def list_unlabelled(self) -> list[Workload]:
+        """Return the workloads with a claim that should have the label, and have lost it."""
         found = []
-        for namespace, kind, name in map(parse_reference, names):
+        for namespace, kind, name in map(parse_reference, self.missing):
             obj = self._labelled.get(kind, name, namespace) if kind in WORKLOAD_KINDS else None
-            if not obj or labels_of(obj).get(LABEL_PROTECT) == "true" or ANNOTATION_UNPROTECTED in annotations_of(obj):
+            if not obj or labels_of(obj).get(LABEL_PROTECT) == "true":
                 continue
             pods = group_pods(self.cache.list(POD, namespace))[kind, namespace, name]
             found.append(Workload(kind, obj, tuple(pods)))
