@@ -5,8 +5,9 @@ from __future__ import annotations
 from datetime import UTC
 from html import escape
 
+from hamgr.api.spans import span
 from hamgr.cli.render.table import table
-from hamgr.cli.render.times import name_moment, span
+from hamgr.cli.render.times import name_moment
 from hamgr.cli.trial.result import Result
 
 _STYLE = """
