@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 
 from hamgr.resources.executor.ended_sessions import EndedSessions
 from hamgr.resources.executor.old_primary import name_failover
@@ -281,6 +282,11 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
         raise _set_back(group, record, group.me)
     for number, seen in found.items():
         if number in record.armed and _has_more(seen, own, own.kept()):
+            has_lost_own = not record.is_guess and seen.state.beyond(own.state).has_of(server_id(group.me))
+            if has_lost_own and seen.replication is not None:
+                # On record, or the master would resume as soon as that replica is down.
+                record = group.update(partial(SetRecord.having_reached, master=group.me, state=seen.state))
+                raise _set_back(group, record, group.me)
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
     has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
     if record.is_outdated(master_follows=own.follows_an_instance()) and not has_not_begun:

@@ -16,7 +16,7 @@ from hamgr_agents.replication.view import Seen
 
 IF_LOST = "Only if that is lost permanently"
 """With which the way out of waiting for a disk begins."""
-SET_BACK = "possibly because a backup or a disk snapshot was restored"
+SET_BACK = "possibly because a binary log is damaged, or a backup or a disk snapshot was restored"
 """How an instance comes to lack what it has had."""
 
 

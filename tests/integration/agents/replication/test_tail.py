@@ -16,7 +16,7 @@ from fixtures.replicated_set import started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import log_server, tail
 from hamgr_agents.replication.log_server import serve_logs
-from hamgr_agents.replication.promotion import Refused
+from hamgr_agents.replication.promotion import Refused, SetBack
 from hamgr_agents.replication.sidecar import Sidecar
 from hamgr_agents.sql import Login, Session
 from integration.agents.replication.test_tls import certificates
@@ -144,6 +144,24 @@ def test_a_damaged_log_promotes_no_replica(pair, damage):
         with pytest.raises(Refused, match="waiting for the server of db:0, because"):
             pair.promote(1, within_s=60)
     assert (pair.record.master, pair.look(1).read_only) == (0, True)
+
+
+def test_a_primary_whose_damaged_log_ends_before_its_replicas_resumes_only_by_order(databases):
+    pair = started(databases, 2)
+    old, new = pair.databases
+    write(old, range(60))
+    wait_until(lambda: new.ids() == ROWS)
+    old.kill()
+    overwrite(find_last_log(old), bytes(512))
+    old.start()
+    with pytest.raises(SetBack, match="--accept-loss"):
+        pair.promote(0)
+    new.kill()
+    with pytest.raises(SetBack):
+        pair.promote(0)
+    new.start()
+    pair.promote(1, accepted_by="owner")
+    assert (new.ids(), pair.look(1).read_only) == (ROWS, False)
 
 
 @pytest.mark.long
