@@ -59,7 +59,7 @@ def run_on_terminal(stage, *arguments):
 
 
 def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
-    cluster = ZonedCluster(tmp_path / "sandbox", "aab", verb="adopt")
+    cluster = ZonedCluster(tmp_path / "sandbox", "aabb", verb="adopt")
     with running(cluster) as stage, receive_webhooks(stage.sandbox.record.plan.host) as (url, messages):
         shown = []
 
@@ -92,7 +92,7 @@ def test_a_pair_keeps_its_name_and_tells_each_outage_once(tmp_path):
         first = node_of(stage.find_primary())
         ((_, text),) = await_story(1)
         assert text.startswith(f"{NAME} is ready on {first} as the primary of a pair, with its own disk")
-        assert re.search(rf"^{NAME} +{first} +n3, in sync +yes, by its disk +-", show("status"), re.MULTILINE)
+        assert re.search(rf"^{NAME} +{first} +n[34], in sync +yes, by its disk +-", show("status"), re.MULTILINE)
         assert "Clone Set: mariadb-set" in stage.run("status")[1]
         for command in (("why", *TYPED), ("list",), ("list", "instances"), ("list", "nodes")):
             assert NAME in show(*command)
