@@ -28,7 +28,7 @@ from hamgr.protect.reports.ledger import Ledger
 from hamgr.protect.reports.ledgers import Ledgers
 from hamgr.protect.reports.node_clocks import NodeClocks
 from hamgr.protect.reports.spans import Seen
-from hamgr.protect.reports.writers import is_ended_by, judge_data
+from hamgr.protect.reports.writers import has_unreported_rival, is_ended_by, judge_data
 from hamgr.protect.sightings import name_server
 from hamgr.protect.watch.last_runs import Run
 from hamgr.protect.watch.outage_start import OutageStart
@@ -117,7 +117,7 @@ class Outages:
         """For a failover that is down, or has just ended."""
         ledgers = self._list_ledgers(failover)
         bounds = _spans.measure_outage([ledger.spans for ledger in ledgers])
-        return _spans.begin_after(bounds, min(ledger.recovered_at for ledger in ledgers))
+        return _spans.begin_after(bounds, min(ledger.recovered_at for ledger in ledgers), failover.began)
 
     def is_in_doubt(self, failover: Failover) -> bool:
         """Return whether it has had Ready pods for a while, of which hamgr cannot tell whether they serve."""
@@ -268,7 +268,8 @@ class Outages:
             staying = self._ledgers.list_staying(failover.workload.partition("/")[0], ledger)
             staying -= list_fenced_pods(fences)
             verdicts.append(judge_data(ledger.writers, ledger.interrupted, staying, fences))
-            if ledger.pruned_at:
+            has_outlasted_loss = failover.account.has_lost_node and ledger.interrupted in staying
+            if ledger.pruned_at or (has_outlasted_loss and has_unreported_rival(ledger.writers, ledger.interrupted)):
                 verdicts.append(DataVerdict.UNPROVED)
             if ledger.overlapped_at is not None:
                 overlaps.append(ledger.overlapped_at)

@@ -122,12 +122,17 @@ def measure_outage(claims: Sequence[Sequence[Span]]) -> Bounds:
     return Bounds(certain.since, certain.by, down_until)
 
 
-def begin_after(bounds: Bounds, recovered_at: float) -> Bounds:
-    """Return bounds that count no time of the last outage again. A node's or a pod's last sign can be that old."""
+def begin_after(bounds: Bounds, recovered_at: float, found_at: float) -> Bounds:
+    """Return bounds that count no time of the last outage again. A node's or a pod's last sign can be that old.
+
+    It has served since that sign, so a lower bound counts only from when this outage was found.
+    """
     if bounds.since >= recovered_at:
         return bounds
-    until = None if bounds.until is None else max(bounds.until, recovered_at)
-    return bounds._replace(since=recovered_at, since_by="its last outage ended", until=until)
+    since, by = recovered_at, "its last outage ended"
+    if bounds.until is not None and not bounds.is_upper_bound and found_at > recovered_at:
+        since, by = found_at, "it was found down again"
+    return bounds._replace(since=since, since_by=by, until=None if bounds.until is None else max(bounds.until, since))
 
 
 def _split(spans: Sequence[Span]) -> tuple[list[Span], list[Span]]:

@@ -84,6 +84,12 @@ def judge_data(
     return DataVerdict.KEPT if server in staying else DataVerdict.STOPPED
 
 
+def has_unreported_rival(writers: Sequence[Writer], server: str) -> bool:
+    """Return whether a pod beside the server has no known start. If their node was lost, it may have run unreported."""
+    servers = [each for each in writers if each.uid == server]
+    return any(each.shares_slot(other) and other.started_at is None for each in servers for other in writers)
+
+
 def measure_shared_s(writer: Writer, writers: Sequence[Writer], staying: Collection[str]) -> float:
     """Return how long before this pod's end another one had started beside it. It is negative if none had."""
     if not writer.ended_at:
