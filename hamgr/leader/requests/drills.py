@@ -6,7 +6,7 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 
@@ -14,6 +14,7 @@ from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.cib.ocf import Ocf
+from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.settings import ControllerSettings
 from hamgr.fencing.fencer.levels import volume
 from hamgr.fencing.fencer.reasons import reason
@@ -125,7 +126,14 @@ class Drills:
         monitors = {op.lane: op for op in self._executor.recurring() if op.task == "monitor"}
         agents, known = self._agents, set(self._agents.names())
         able = [op for op in monitors.values() if op.agent in known and _SERVES in agents.get(op.agent).other_actions()]
-        return [replace(op, task=_SERVES, interval_ms=0, timeout_ms=_TIMEOUT_MS) for op in able]
+        asked = [op for op in able if not self._is_replica_beside_primary(op, monitors)]
+        return [replace(op, task=_SERVES, interval_ms=0, timeout_ms=_TIMEOUT_MS) for op in asked]
+
+    def _is_replica_beside_primary(self, op: Op, monitored: Collection[tuple[str, str]]) -> bool:
+        """A replica always says that it takes no writes, which is an outage only while no primary can be asked."""
+        peers = self._leader.resources.peers.of(op.resource)
+        primaries = {(peer.instance, peer.node) for peer in peers if peer.role == PROMOTED and not peer.lost}
+        return op.lane not in primaries and any(lane in monitored for lane in primaries)
 
     # --- the fault ---------------------------------------------------------------------------------------------------
 

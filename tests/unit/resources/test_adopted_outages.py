@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 from fixtures.leader_world import World, cluster_file, published_by, reporter_of
+from fixtures.supply import supply
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.alerts.message import format_line, message_of
@@ -19,6 +20,7 @@ from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_status
 from hamgr.fencing.fencer.status_view import as_status
 from hamgr.kube.objects import DEPLOYMENT
+from hamgr.leader.requests.drills import Drills
 from hamgr.leader.status.replica_health import list_sets_without_replica
 from hamgr.resources.adoption.pairing import PLAIN, Pairing
 from hamgr.resources.adoption.resources import add_group
@@ -151,6 +153,14 @@ def test_a_disabled_pair_counts_as_planned_downtime(pair):
     recorded = read_pages(pair.etcd.values)
     (total,) = sum_downtimes(add_older_outages(pair.list_incidents(), recorded), 0, pair.time, recorded)
     assert (total.unplanned.outages, total.planned.outages, total.planned.took_s > 3600) == (0, 1, True)
+
+
+def test_a_drill_asks_the_primary_whichever_instance_that_is(pair):
+    drills = supply(Drills, pair.parts, pair.leader, None, None, None, None)
+    for _ in range(2):
+        asked = [op.node for op in drills._questions() if op.resource == "db-db"]
+        assert asked == [pair.find_node("Promoted")]
+        pair.switch_over()
 
 
 def test_single_operations_go_only_to_those_who_ask(pair):
