@@ -28,7 +28,7 @@ _HEADLINES = {
 }
 
 _LOGGED_ONLY = "No acknowledged write in the binary log was lost"
-_UNSEEN = " hamgr cannot vouch for writes that bypassed the binary log, as with sql_log_bin=0."
+_UNSEEN = " Nothing is known of writes that bypassed the binary log, as with sql_log_bin=0."
 
 
 class Judgment(NamedTuple):

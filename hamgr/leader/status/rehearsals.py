@@ -124,8 +124,7 @@ class Rehearsals(Chore):
         self.wake()
 
     def close(self) -> None:
-        with self._lock:
-            super().close()
+        super().close()
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def run_once(self) -> None:
@@ -134,12 +133,14 @@ class Rehearsals(Chore):
         self._refresh_survey(facts)
         self._running = {name: future for name, future in self._running.items() if not future.done()}
         with self._lock:
-            if self._is_closed:
+            due = {name: self._subjects[name] for name in self._select_due(facts)}
+            self._due_at |= dict.fromkeys(due, self._clock() + EVERY_S)
+        for name, subjects in due.items():
+            try:
+                self._running[name] = self._pool.submit(self._rehearse, name, subjects)
+            except RuntimeError:  # closed meanwhile
                 return
-            for name in self._select_due(facts):
-                self._due_at[name] = self._clock() + EVERY_S
-                self._running[name] = self._pool.submit(self._rehearse, name, self._subjects[name])
-                self._running[name].add_done_callback(lambda _: self.wake())
+            self._running[name].add_done_callback(lambda _: self.wake())
         with self._lock:
             sources = (self._generation, dict(self._dry_runs), self._pulls.read_results())
             has_news = sources != self._combined and self._combine(facts)

@@ -325,7 +325,7 @@ class DiskPair(ReplicatedPair):
         super().__init__(busy=True, failover="disk")
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
-        for collection, obj in super().objects():
+        for collection, obj in example_objects(REPLICATED.objects):
             if obj["kind"] == "StatefulSet":
                 delay_recovery(obj, 6)
             yield collection, obj

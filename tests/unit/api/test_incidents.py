@@ -303,7 +303,7 @@ def test_a_promoted_instance_is_replaced_by_another(more, data):
         (
             ("db:0@2", 0),
             "No acknowledged write in the binary log was lost: the disk of db:0 had no transaction that db:1 lacks. "
-            "hamgr cannot vouch for writes that bypassed the binary log, as with sql_log_bin=0.",
+            "Nothing is known of writes that bypassed the binary log, as with sql_log_bin=0.",
         ),
         (("db:0@2", 90), "A loss cannot be excluded: 90 transactions of db:0 did not reach db:1."),
     ],
