@@ -249,7 +249,7 @@ class NodeObservations:
         if node == self._hearing.node:
             return len(self.members) > 1 and self._hearing.measure_isolation_s() >= PROOF_S
         signs = self.read_signs(node)
-        return signs.unheard_s >= PROOF_S and signs.is_hamgrd_port_silent
+        return (signs.unheard_s >= PROOF_S and signs.is_hamgrd_port_silent) or self._hearing.is_alone_unheard(node)
 
     def list_unheard(self) -> set[str]:
         """Return the nodes whose hamgrd has fallen silent without a goodbye. From any thread."""

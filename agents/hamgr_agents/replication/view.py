@@ -118,6 +118,8 @@ class Seen:
 
     def behind_s(self) -> float:
         """How far it is behind with applying; 0 where it follows nobody, or cannot tell."""
+        if self.applied and self.applied.covers(self.has()):  # Seconds_Behind_Master can outlast the backlog
+            return 0.0
         return (self.replication.behind_s if self.replication else None) or 0.0
 
     def receives_in_silence(self) -> bool:

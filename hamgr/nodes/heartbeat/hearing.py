@@ -14,7 +14,7 @@ from hashlib import sha256
 from math import inf, isfinite
 
 from hamgr.nodes.heartbeat.message import MAX_REPORTS, Heartbeat
-from hamgr.nodes.times import PAUSE_S, ROUTINE_S, SUSPECT_S
+from hamgr.nodes.times import PAUSE_S, ROUTINE_S, STALE_S, SUSPECT_S
 
 MAX_PEERS = MAX_REPORTS
 
@@ -72,7 +72,7 @@ class Hearing:
         self._ring = Ring([node])
         self._reported: dict[str, float] = {}
         self._peers: frozenset[str] = frozenset()
-        self._has_peers_since = inf
+        self._peers_since: dict[str, float] = {}
         self._looked = self._listening_since = float("-inf")
 
     def introduce(self, addresses: Iterable[tuple[str, str]]) -> None:
@@ -93,8 +93,7 @@ class Hearing:
     def _arrange_ring(self) -> None:
         self._ring = Ring([self._me.node, *self._addresses])
         before, self._peers = self._peers, self._ring.find_peers(self._me.node)
-        if not before:
-            self._has_peers_since = self._looked if self._peers else inf
+        self._peers_since = {node: self._peers_since.get(node, self._looked) for node in self._peers}
         for node in self._peers - before:  # it owed us no heartbeats until now
             if found := self._heard.get(node):
                 self._heard[node] = replace(found, expected_since=self._looked)
@@ -185,12 +184,21 @@ class Hearing:
         Any packet ends that, or two members that had both been deaf would stay so.
         """
         gaps = (self._count_since(found, found.at) for node, found in self._heard.items() if node in self._peers)
-        never_heard_s = self._looked - max(self._has_peers_since, self._listening_since) if self._peers else 0.0
+        never_heard_s = max(map(self._measure_expected_s, self._peers), default=0.0)
         if (deaf_s := min(gaps, default=never_heard_s)) >= SUSPECT_S:
             return {self._me.node: round(deaf_s, 2)}
         silent = self._measure_peers()
         missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}
         return {} if len(missed) == len(silent) else missed
+
+    def _measure_expected_s(self, peer: str) -> float:
+        return self._looked - max(self._peers_since[peer], self._listening_since)
+
+    def is_alone_unheard(self, node: str) -> bool:
+        """Whether none of a peer's heartbeats has ever arrived, for several seconds, although those of others do."""
+        with self._lock:
+            is_owed = node in self._peers and node not in self._heard and self._measure_expected_s(node) >= STALE_S
+            return is_owed and bool(self._list_current())
 
     def _measure_peers(self) -> dict[str, float]:
         return {node: self._silent_s(found) for node, found in self._heard.items() if node in self._peers}

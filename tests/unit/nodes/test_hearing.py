@@ -137,6 +137,16 @@ def test_a_member_that_starts_behind_a_one_way_cut_calls_itself_deaf():
     assert hearing.next_beat().silent == {}
 
 
+def test_a_peer_that_was_never_heard_stands_out_only_while_another_is_heard():
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    hearing.introduce([("n2", "there:1"), ("n3", "there:1")])
+    for second in range(7):
+        hearing.listened(second)
+    assert not hearing.is_alone_unheard("n2")
+    hearing.note(beat("n3"), 6.0)
+    assert (hearing.is_alone_unheard("n2"), hearing.is_alone_unheard("n3")) == (True, False)
+
+
 def test_a_member_that_hears_only_a_deaf_one_does_not_call_itself_deaf():
     hearing = listening(5.0)
     hearing.note(beat("n2"), 2.0)
