@@ -30,7 +30,7 @@ def cluster(tmp_path_factory):
         made.kubectl("apply", "--filename=-", stdin=read_example("mariadb-deployment.yaml"))
         install_hamgr(made)
         made.kubectl("rollout", "status", "deployment/mariadb")
-        made.run("n1", "until hamgr status -s; do sleep 2; done")
+        made.run("n1", "until hamgr status -s | grep 'no workload is protected'; do sleep 2; done")
         assert "deployment/mariadb is protected" in follow(made, "hamgr protect")
         create_table(made)
         assert "deployment/mariadb is a pair" in follow(made, "hamgr replicate")
@@ -70,7 +70,7 @@ def test_a_fence_of_the_primarys_pod_promotes_the_replica_without_a_lost_row(clu
     (incident,) = json.loads(cluster.run("n1", "hamgr incident --since 1h -o json"))
     reported_s = {outage["resource"]: outage["took_s"] for outage in incident["outages"]}
     paused_s = max(after.at - before.at for before, after in pairwise(writer.acknowledged()))
-    assert [reported_s[name] for name in ("mariadb-set", "mariadb-writes")] == pytest.approx([paused_s] * 2, abs=0.7)
+    assert reported_s["default/deployment/mariadb"] == pytest.approx(paused_s, abs=0.7)
     if SHOULD_WRITE:
         excerpt = status[status.index("Node List:") :].partition("\nNotices:")[0].replace("\t", " ")
         session = f"$ hamgr status\n...\n{excerpt}\n$ hamgr fence --yes pod/{pod}\n{fenced}"
