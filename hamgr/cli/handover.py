@@ -13,6 +13,7 @@ from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
+from hamgr.cli.screen import fitted
 from hamgr.cli.store_leader import StoreLeader
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
@@ -31,7 +32,7 @@ def report(line: str) -> None:
 
 
 def warn(text: str) -> None:
-    click.echo(f"Warning: {text}\n", err=True)
+    click.echo(fitted(f"Warning: {text}\n"), err=True)
 
 
 def interrupt_on_termination() -> None:

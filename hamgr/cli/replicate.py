@@ -34,7 +34,7 @@ def _check(replication: replicating.Replication, *, only_prints: bool, is_short:
         warnings += replication.check_server()
     for warning in (*warnings, *replication.check_pod()):
         if text := drop_routine_notes(warning) if is_short else warning:
-            warn(fitted(text))
+            warn(text)
 
 
 @click.command()
