@@ -99,7 +99,7 @@ def unlabelled(monkeypatch):
     world.spec["containers"][0] |= VALKEY
     found = tuple(Workload(DEPLOYMENT, world.deployment, ()).check_data())
     monkeypatch.setattr(protect, "open_as_user", lambda _where: nullcontext(world.kube))
-    monkeypatch.setattr(protect, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(protect, "open_running_store", lambda *_: SimpleNamespace(close=lambda: None))
     monkeypatch.setattr(protect, "target", lambda _ctx: None)
     monkeypatch.setattr(protect, "confirm", lambda *_: None)
     monkeypatch.setattr(protect, "ask_through", lambda *_: Diagnosis((CheckResult("settings", found),)))
