@@ -99,7 +99,8 @@ def unlabelled(monkeypatch):
     world.spec["containers"][0] |= VALKEY
     found = tuple(Workload(DEPLOYMENT, world.deployment, ()).check_data())
     monkeypatch.setattr(protect, "open_as_user", lambda _where: nullcontext(world.kube))
-    monkeypatch.setattr(protect, "open_running_store", lambda *_: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(protect, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(protect, "open_running_store", lambda where, open_store: open_store(where))
     monkeypatch.setattr(protect, "target", lambda _ctx: None)
     monkeypatch.setattr(protect, "confirm", lambda *_: None)
     monkeypatch.setattr(protect, "ask_through", lambda *_: Diagnosis((CheckResult("settings", found),)))
@@ -129,7 +130,6 @@ def test_only_its_own_flag_or_question_gives_the_consent(unlabelled, monkeypatch
 
 
 @pytest.mark.parametrize("flags", [[], ["--accept-loss"]])
-def test_a_dry_run_says_that_the_label_alone_is_not_enough(unlabelled, monkeypatch, flags):
-    monkeypatch.setattr(protect, "open_running_store", lambda where, open_store: open_store(where))
+def test_a_dry_run_says_that_the_label_alone_is_not_enough(unlabelled, flags):
     result = CliRunner().invoke(protect.protect, [unlabelled.name, "--dry-run", *flags], catch_exceptions=False)
     assert ("This patch does not let" in result.stderr, "accept-loss" in result.stdout) == (not flags, bool(flags))
