@@ -229,6 +229,7 @@ def run_protect(world, status, monkeypatch):
     order = CheckProtection(world.name)
     monkeypatch.setattr(protect, "open_as_user", lambda _where: nullcontext(world.kube))
     monkeypatch.setattr(protect, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(protect, "open_running_store", lambda where, open_store: open_store(where))
     monkeypatch.setattr(protect, "target", lambda _ctx: None)
     monkeypatch.setattr(
         protect, "ask_through", lambda *_: world.checkup.call_doctor().diagnose_workload(world.file, order)
