@@ -218,6 +218,7 @@ CASES = [
 def run_doctor(world, status, monkeypatch):
     monkeypatch.setattr("hamgr.doctor.etcd.check_etcd_members", lambda _config: ())
     monkeypatch.setattr(doctor, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(doctor, "open_running_store", lambda where, open_store: open_store(where))
     monkeypatch.setattr(doctor, "target", lambda _ctx: None)
     monkeypatch.setattr(doctor, "ask_through", lambda *_: world.checkup.call_doctor().diagnose(world.file))
     monkeypatch.setattr(doctor, "fetch_checked", lambda _store: status)
