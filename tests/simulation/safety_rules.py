@@ -383,7 +383,7 @@ _PROMISES = {
     ),
     "word-is-no-proof": _rule(
         "An operator's word that a node is off does not make the data certain.",
-        ("api/incident_data", 'if fence.level == "manual" and is_certain:', "if False:"),
+        ("api/incident_data", 'if fence.level == "manual" and is_excluded:', "if False:"),
         test="unit/api/test_incidents.py::test_an_operators_word_that_the_node_was_off_is_no_proof",
     ),
 }

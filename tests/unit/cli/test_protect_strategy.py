@@ -20,6 +20,7 @@ def world(monkeypatch):
     made.deployment["metadata"]["labels"] = {}
     monkeypatch.setattr(protect, "open_as_user", lambda _where: nullcontext(made.kube))
     monkeypatch.setattr(protect, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(protect, "open_running_store", lambda where, open_store: open_store(where))
     monkeypatch.setattr(protect, "target", lambda _ctx: None)
     monkeypatch.setattr(protect, "confirm", lambda *_: None)
     monkeypatch.setattr(protect, "ask_through", lambda *_: Diagnosis(()))
