@@ -186,9 +186,10 @@ class NodeMonitor:
             return f"the hamgrd of {node} is gone, and the node's state is not known yet (`hamgr events --node {node}`)"
         is_cut_off = node not in self.silent_nodes.awaited and self._observations.is_cut_off(node)
         if membership is MembershipState.MEMBER and is_cut_off:
-            if node == self._settings.node:
+            if node != self._settings.node:
+                return f"the hamgrd of {node} still has its lease, but does not answer the leader"
+            if self._observations.members.keys() - {node} - self.list_dead_nodes():  # a dead node's key lasts a while
                 return f"the leader on {node} reaches no other hamgrd, so clients may not reach {node} either"
-            return f"the hamgrd of {node} still has its lease, but does not answer the leader"
         if membership is MembershipState.MEMBER and node not in self.silent_nodes.awaited and self._is_stale(node):
             return f"the leader has had no heartbeat from {node} for several seconds"
         if membership is MembershipState.MEMBER and self._hides_protected_pods(node):
