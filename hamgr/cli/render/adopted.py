@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from textwrap import shorten
 
 from hamgr.api.codes import MOVING, YES
 from hamgr.api.incident import seconds
@@ -24,6 +25,7 @@ _DOING = {
 }
 _PATIENCE_S = {"waiting": 20.0, "fencing": 120.0, "moving the disk": 120.0, "starting": 3600.0}
 """For how long a phase is a reason to wait. After that, the status shows all that it knows."""
+_LONGEST_STATE = 30  # of a replica, so that its row fits a terminal
 _NEEDS_A_PERSON = (
     *("api-silent", "fence-failed", "fence-leftover", "fencing-held", "held-up", "maintenance", "no-leader"),
     *("node-barred", "resource-blocked", "resource-disabled", "resource-unmanaged", "status-old", "waits"),
@@ -98,6 +100,7 @@ class AdoptedView:
         else:  # the agent's words begin with the lag, and the warnings have the rest
             note = node.attributes.get(f"{STATE}{replica.id}", "in sync")
             state = note.partition(":")[0].partition(",")[0].partition(";")[0]
+            state = shorten(state, _LONGEST_STATE, placeholder="...")
         return f"{','.join(replica.nodes)}, {state}"
 
     def describe_failover(self) -> str:

@@ -149,8 +149,16 @@ class AdoptedOutages:
         if record.down_at:
             phase, since = self._phases.get(workload.id, ("waiting", record.down_at))
             state = replace(state, phase=phase, reason=record.cause, since=text_of(since))
-        primary = self._primaries.get(workload.id, "")
+        primary = self._primaries.get(workload.id) or self._recall_primary(workload, record)
         return replace(workload, primary=primary, failover=state, is_stop_planned=record.level == "info")
+
+    def _recall_primary(self, workload: AdoptedWorkload, record: Record) -> str:
+        """Return the server that served under the last leader, until this one has probed its node."""
+        if record.down_at or not record.node:
+            return ""
+        servers = Serving(self._cluster_state.records, ()).list_instances(workload.server)
+        there = [each.entry for each in servers if each.state.name == record.node]
+        return max(there, key=history.was_promoted).id if there else ""
 
     def _save(self, name: str, record: Record) -> None:
         if self._records.get(name) != record:

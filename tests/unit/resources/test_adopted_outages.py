@@ -203,6 +203,13 @@ def test_a_new_leader_and_its_probes_are_no_outage(pair):
     assert pair.read_chat() == []
 
 
+def test_a_new_leaders_first_status_names_the_primary(pair):
+    (before,) = pair.leader.adopted.list_workloads()
+    pair.lead()
+    (first,) = pair.leader.adopted.list_workloads()
+    assert first.primary == before.primary != ""
+
+
 def test_an_adopted_database_has_the_same_story():
     site = Site.at_rest(add_group(EMPTY, cluster_file(EMPTY), make_workload(), ["db"]), time=1_800_000_000.0)
     (node,) = site.where("db")
