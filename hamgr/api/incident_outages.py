@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
 
 from hamgr.api.bounds import find_last_service
 from hamgr.api.events import Event
@@ -37,23 +38,36 @@ def list_outages(story: Story) -> Iterator[Outage]:
 
 
 def _outages_of(story: Story, whole: str, decisions: list[Decision]) -> Iterator[Outage]:
-    """Yield one resource's outages. It has several if it failed again while other resources were still down."""
+    """Yield one resource's outages. It has several if it failed, or was switched over, again within one incident."""
     parts = {decision["resource"] for decision in decisions}
 
     def part(noted: list[Noted], fences: Iterable[FenceStatus]) -> tuple[Story, list[Decision]]:
         shorter = Story(noted, list(fences))
         return shorter, [decision for decision in shorter.decisions if decision.get("whole") == whole]
 
-    for fault in [one for one in story.noted if one.event.resource in {"", *parts} and is_fault(one.event)]:
+    faults = [one for one in story.noted if one.event.resource in {"", *parts} and is_fault(one.event)]
+    for fault in sorted((*faults, *_list_switchovers(story, whole)), key=story.noted.index):
         place = story.noted.index(fault)
         before, decided = part(story.noted[:place], story.fences)
         over = _outage(before, whole, decided)
-        aftermath_s = AFTERMATH_S if fault.event.resource else 0.0
+        aftermath_s = AFTERMATH_S if fault.event.resource and is_fault(fault.event) else 0.0
         if over is not None and over.until and fault.at - seconds(over.until) >= aftermath_s:
             yield over
             story, decisions = part(story.noted[place:], (f for f in story.fences if seconds(f.started_at) >= fault.at))
     if (outage := _outage(story, whole, decisions)) is not None:
         yield outage
+
+
+def _list_switchovers(story: Story, whole: str) -> Iterator[Noted]:
+    """Yield the first decision of each plan that demotes an instance and concerns this resource."""
+    for is_plan, events in groupby(story.noted, lambda noted: noted.event.code == "decision"):
+        plan = list(events) if is_plan else []
+        if any(each.event.data.get("whole") == whole for each in plan) and any(map(_is_demotion, plan)):
+            yield plan[0]
+
+
+def _is_demotion(noted: Noted) -> bool:
+    return noted.event.data.get("action") == "demote"
 
 
 def _outage(story: Story, whole: str, decisions: list[Decision]) -> Outage | None:

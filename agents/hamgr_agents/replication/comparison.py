@@ -135,7 +135,7 @@ class Comparison:
             return Outcome()
         confirmed = sorted(each for each in self._suspects if each in suspects)
         if tables := [each for each in confirmed if each not in settings]:
-            return Outcome(f"it differs from the primary in the definition of {format_tables(tables)}")
+            return Outcome(_describe_tables(tables, after))
         if confirmed:
             return Outcome(f"it differs from the primary in the setting of {', '.join(confirmed)}")
         return None
@@ -153,6 +153,34 @@ class Comparison:
                 is_missing = is_remembered and after.written.get(table) == written
             if is_missing:
                 yield table
+
+
+def compare_tables_now(primary: Session, replica: Session, catch_up_s: float) -> str:
+    """Return how the tables differ in two rounds at once, or "". No monitor may have seen a recent restore yet."""
+    import pymysql
+
+    found: set[str] | None = None
+    for _ in range(2):
+        try:
+            before = read_server(primary)
+            if not applied(replica, before.position, catch_up_s):
+                return ""
+            own, after = read_server(replica), read_server(primary)
+        except pymysql.MySQLError as error:
+            if is_silence(error):
+                raise
+            return ""  # the monitors report that they cannot compare
+        different = set(_list_different_tables(before, own, after))
+        if not (found := different if found is None else found & different):
+            return ""
+    return _describe_tables(sorted(found or ()), after)
+
+
+def _describe_tables(tables: list[str], primary: Reading) -> str:
+    text = f"it differs from the primary in the definition of {format_tables(tables)}"
+    if own := [each for each in tables if each not in primary.definitions]:
+        return f"{text}. Only the replica has {format_tables(own)}: dump what you need, since a reseed deletes it"
+    return text
 
 
 def read_server(session: Session) -> Reading:

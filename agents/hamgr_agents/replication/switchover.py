@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from hamgr_agents.replication.comparison import compare_tables_now
 from hamgr_agents.replication.continuity import explain, find_break, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.promotion import Refused, why_not_promotable
@@ -80,7 +81,8 @@ def _find_obstacle_on_successor(group: Group, number: int, catch_up_s: float) ->
             return f"a session holds {lock}, as a dump or backup does; SHOW PROCESSLIST lists the sessions"
         if not applied(session, group.look_at(group.me).written, catch_up_s):
             return f"it did not catch up with the master within {catch_up_s:g} s"
-    return ""
+        with group.session(group.me) as primary:
+            return compare_tables_now(primary, session, catch_up_s)
 
 
 def _find_lock(session: Session) -> str:

@@ -186,8 +186,8 @@ class SetRequests:
         peers = self._peers.of(base_of(order.instance))
         chosen = next((peer for peer in peers if peer.instance == order.instance), None)
         if chosen is None:
-            known = ", ".join(peer.instance for peer in peers) or "none of that name"
-            raise Refusal(f"there is no instance {order.instance!r}: instances are {known}", Exit.NO_OBJECT)
+            known = f": instances are {', '.join(peer.instance for peer in peers)}" if peers else ""
+            raise Refusal(f"there is no instance {order.instance!r}{known}", Exit.NO_OBJECT)
         if chosen.role == PROMOTED:
             raise Refusal(f"{order.instance} is the promoted instance: the others are seeded from it", Exit.USAGE)
         seed_anew(self._cluster_state, self._recorder, self._transitions, self._now, chosen.instance, chosen.node, by)
@@ -293,7 +293,8 @@ def _require_in_step(peers: Sequence[Peer], chosen: Peer, otherwise: str) -> Non
     serves = any(peer.role == PROMOTED and not peer.lost for peer in peers)
     if serves and not is_in_step(chosen.instance, chosen.attributes):
         text = f"{chosen.instance} on {chosen.node} is not in sync: {_against(chosen)}. Nothing was changed"
-        raise Refusal(f"{text}: try again when `hamgr list instances` shows it in sync; {otherwise}", Exit.ERROR)
+        advice = "try again when `hamgr status` shows it in sync, or follow its advice"
+        raise Refusal(f"{text}: {advice}; {otherwise}", Exit.ERROR)
 
 
 def _against(peer: Peer) -> str:

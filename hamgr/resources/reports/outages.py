@@ -36,6 +36,7 @@ from hamgr.resources.reports.serving import Instance, Serving
 
 _MOST_EVENTS = 2000
 _LEAD_IN_S = 120.0  # before an outage is noticed, in which its first events can lie
+_EVICTED = "(Eviction API: "  # Kubernetes' words in the condition of an evicted pod
 _ORDERED_FENCES = ("operator", "operator-anyway")
 
 log = structlog.get_logger(__name__)
@@ -301,6 +302,8 @@ class AdoptedOutages:
             return data
         primary = self._primaries.get(owner.id, "")
         is_failed_check = event.data.get("task") == "monitor" and event.data.get("rc") not in DEGRADED_CODES
+        if is_failed_check and _EVICTED in event.text:  # a drain is no failure
+            return data
         if not (primary and is_failed_check and (event.resource == primary or part in owner.services)):
             data["summary"] = reword(event.text, [replace(owner, primary=primary)])
         return data

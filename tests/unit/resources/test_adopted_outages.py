@@ -140,6 +140,16 @@ def test_the_totals_keep_a_switchover_apart_also_after_the_log_has_dropped_it(pa
         assert total.planned.took_s < 30 < total.unplanned.took_s
 
 
+def test_two_switchovers_in_a_row_do_not_count_the_service_between_them(pair):
+    pair.switch_over()
+    pair.advance(3)
+    pair.report_scores()
+    pair.switch_over()
+    outages = [each.took_s for incident in pair.list_incidents() for each in incident.outages]
+    (page,) = read_pages(pair.etcd.values)
+    assert [took_s < 3 for took_s in (*outages, *(line.until - line.since for line in page.lines))] == [True] * 4
+
+
 def test_a_disabled_pair_counts_as_planned_downtime(pair):
     enabled = pair.text
     pair.apply(enabled.replace("clone-max: 2", "clone-max: 2, target-role: Stopped"))

@@ -57,6 +57,18 @@ def test_definitions_and_settings_count_until_they_are_equal_again(pair):
         assert not compare(pair, 1)
 
 
+def test_a_switchover_right_after_an_unlogged_restore_is_refused(pair):
+    check_successor(pair.group(0), 1)
+    pair.databases[0].sql(UNLOGGED, "CREATE TABLE app.orders (id INT PRIMARY KEY)")
+    with pytest.raises(Refused, match=r"cannot take over.*app\.orders"):
+        check_successor(pair.group(0), 1)
+
+
+def test_a_table_that_only_the_replica_has_is_to_be_dumped_before_a_reseed(pair):
+    pair.databases[0].sql(UNLOGGED, "DROP TABLE app.t")
+    assert "Only the replica has table app.t: dump" in compare(pair)
+
+
 def test_a_replica_that_differs_acknowledges_writes_and_is_promoted_only_by_order(pair):
     primary, _ = pair.databases
     primary.sql(UNLOGGED, "CREATE TABLE app.orders (id INT PRIMARY KEY)")
