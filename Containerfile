@@ -1,7 +1,7 @@
 # The image for config/chart. Podman takes the same arguments:
 #   docker build -f Containerfile --platform linux/amd64 -t REGISTRY/hamgr:TAG --build-arg BUILDKIT_CONTEXT_KEEP_GIT_DIR=1 GIT_URL
 # docs/reference/image.md describes the build arguments.
-ARG PYTHON=python:3.13-slim-bookworm
+ARG PYTHON=python:3.15-slim-bookworm
 
 FROM ${PYTHON} AS build
 # setup.py asks git for the version. Neither git nor the checkout reaches the final image.

@@ -59,12 +59,11 @@ test-extended: setup-tests ## what CI runs besides: more seeds and end-to-end st
 test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
+test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup buildah:buildah mmdebstrap:mmdebstrap update-ca-certificates:ca-certificates
 	@tools/setup-servers
 	$(call run_tests,-m long) exit $$failed
-	$(MAKE) test-pythons
 
 .PHONY: test-release
 PART = tests/incidents tests/real
@@ -100,26 +99,20 @@ setup-drivers: setup
 test-drivers: setup-drivers ## the timeouts of docs/reference/drivers.md with JDBC, SQLAlchemy, Go, Node and PHP; prints when each writes again (root)
 	$(BIN)/pytest -qs tests/integration/clients $(PYTEST_ARGS)
 
-.PHONY: test-pythons lint-workflows dist
-test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge (SIMULATIONS=: with the simulations)
-	@failed=0; for version in $(or $(PYTHONS),3.12 3.13 3.14); do \
-	  python=$$(tools/conda-program python$$version python=$$version) && \
-	  $(MAKE) unit PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
-	done; exit $$failed
-
+.PHONY: lint-workflows dist
 lint-workflows: ## check the GitHub Actions workflows with actionlint
 	actionlint=$$(tools/conda-program actionlint actionlint) && "$$actionlint" .github/workflows/*.yaml
 
 test-newest: ## run the tests with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1
 
-lock: ## regenerate requirements.lock with the newest packages that pyproject.toml allows, exact and with hashes, for Python 3.11 and newer
+lock: ## regenerate requirements.lock with the newest packages that pyproject.toml allows, exact and with hashes, for Python 3.15 and newer
 	$(or $(PYTHON),python3) -m venv build/lock
 	build/lock/bin/python -m pip install --quiet --disable-pip-version-check --upgrade uv
-	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-annotate \
+	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.15 --generate-hashes --no-annotate \
 	  --no-emit-index-url --custom-compile-command "make lock" --extra cloud --extra test --extra web --group setup --no-emit-package hamgr \
 	  --output-file requirements.lock pyproject.toml sandbox/pyproject.toml
-	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-annotate \
+	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.15 --generate-hashes --no-annotate \
 	  --no-emit-index-url --custom-compile-command "make lock" --constraint requirements.lock \
 	  --output-file tests/chart/requirements.lock tests/chart/requirements.in
 
@@ -142,7 +135,7 @@ docs: setup ## regenerate docs/reference/agents.md, docs/reference/options.md, s
 screenshots: setup-tests setup-real ## docs/images/web-*.png: hamgr web on a sandbox whose database has just failed over (root)
 	PYTHONPATH=tests unshare --net sh -c 'ip link set lo up && exec $(BIN)/python tools/screenshots.py'
 
-deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/hamgr_VERSION_ARCH.deb
+deb: setup-tests ## a Debian package for nodes with this machine's Python: build/deb/hamgr_VERSION_ARCH.deb
 	@tools/deb $(BIN)/python
 
 image: ## the hamgr container image as an OCI archive, build/hamgr-image.tar, without a container engine (IMAGE=REPOSITORY/hamgr:TAG)

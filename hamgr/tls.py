@@ -1,7 +1,7 @@
-"""TLS clients that accept the same certificates on every version of Python.
+"""TLS clients that accept the same certificates as kubectl and etcdctl.
 
-Python 3.13 turns on OpenSSL's strict checks, which refuse certificates without key identifiers or a key usage. Many
-private authorities issue those, and kubectl and etcdctl accept them. The chain and the host name are always verified.
+Python turns on OpenSSL's strict checks, which refuse certificates without key identifiers or a key usage. Many
+private authorities issue those. The chain and the host name are always verified.
 """
 
 from __future__ import annotations

@@ -32,7 +32,7 @@ jobs:
       - name: Install what the Makefile needs to set itself up
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git make python3 python3-venv
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git make
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:

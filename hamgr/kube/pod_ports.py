@@ -26,7 +26,6 @@ _POSTGRES_LOGIN = b"\x00\x03\x00\x00user\x00" + USER.encode() + b"\x00\x00"  # p
 _POSTGRES_STARTING = b"\x00C57P03\x00"  # the SQLSTATE cannot_connect_now, which no locale translates
 _REDIS_STARTING = b"-LOADING"
 _MOST_BYTES = 256
-_IP_RECVERR, _IPV6_RECVERR = 11, 25  # of Linux; Python names them only from 3.14
 _NO_ROUTE = (errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN, errno.ETIMEDOUT)
 
 
@@ -111,9 +110,9 @@ def _open_socket(address: str) -> socket.socket:
     connection.settimeout(_DIAL_S)
     with suppress(OSError):
         if is_ipv6:
-            connection.setsockopt(socket.IPPROTO_IPV6, _IPV6_RECVERR, 1)
+            connection.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVERR, 1)
         else:
-            connection.setsockopt(socket.IPPROTO_IP, _IP_RECVERR, 1)
+            connection.setsockopt(socket.IPPROTO_IP, socket.IP_RECVERR, 1)
     return connection
 
 

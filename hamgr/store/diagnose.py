@@ -80,7 +80,6 @@ def _probe_tls(config: StoreConfig, address: Address, connection: socket.socket)
     except (ssl.SSLError, ConnectionError) as error:
         reason = getattr(error, "reason", "") or ""
         # A server that does not know TLS answers in clear text, ends the connection or resets it: a matter of timing.
-        # Debian 12's Python 3.11.2 tells an end without TLS' own goodbye as one with it.
         ended = isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionError)
         if (ended and not shaken_hands) or "WRONG_VERSION_NUMBER" in reason or "before TLS handshake" in reason:
             return StoreConfigError(f"etcd endpoint {address} does not speak TLS: write http:// for it")

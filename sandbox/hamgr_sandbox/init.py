@@ -69,7 +69,7 @@ class Spec:
         path.write_text(json.dumps(asdict(self)))
 
     @classmethod
-    def load(cls, path: Path) -> "Spec":
+    def load(cls, path: Path) -> Spec:
         """Read what `save` has written."""
         data = json.loads(path.read_text())
         return cls(**{**data, "services": [Service(**service) for service in data["services"]]})

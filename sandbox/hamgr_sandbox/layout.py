@@ -194,7 +194,7 @@ class Record:
         return f"{url.partition('://')[0]}://{address}:{self.relays[url]}"
 
     @classmethod
-    def load(cls, path: Path) -> "Record":
+    def load(cls, path: Path) -> Record:
         """Read what `save` has written. Raises SandboxError when there is no sandbox or the file is damaged."""
         try:
             data = json.loads(path.read_text())

@@ -27,7 +27,7 @@ class ProcessId:
     started_ticks: int
 
     @classmethod
-    def of(cls, pid: int) -> "ProcessId":
+    def of(cls, pid: int) -> ProcessId:
         """The process that has this number now. Raises ProcessLookupError."""
         stat = _stat(pid)
         if stat is None:

@@ -8,6 +8,7 @@ import os
 import runpy
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -24,14 +25,14 @@ CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 MIRROR_SETTINGS = ("http", "https", "Check-Date", "Check-Valid-Until")
 # Runs in a mount namespace of its own, so the machine's files stay as they are.
 BUILD_ON_EDITED_HOST = f"""
-for folder in /etc/ssl/certs /etc/python3.* /usr/share/{{ca-certificates,common-licenses}} /usr/lib/python3.*/json; do
+for folder in /etc/ssl/certs /usr/share/{{ca-certificates,common-licenses}}; do
     mkdir -p "..$folder"
     cp -aT "$folder" "..$folder"
     mount --bind "..$folder" "$folder"
     echo {PRIVATE} > "$folder/added.crt"
 done
-sed -i '$a # {PRIVATE}' {CA_BUNDLE} /etc/python3.*/sitecustomize.py /usr/share/common-licenses/BSD
-make image
+sed -i '$a # {PRIVATE}' {CA_BUNDLE} /usr/share/common-licenses/BSD
+make image PYTHON={sys.executable}
 """
 
 
@@ -65,13 +66,15 @@ def make_base(buildah, tree):
     """Make localhost/base: a Debian with Python and without git, like the Containerfile's default."""
     apt = Path("/etc/apt")
     sources = [*apt.glob("sources.list"), *apt.glob("sources.list.d/debian.sources")]
-    options = ("--variant=apt", "--include=python3-venv,python-is-python3,ca-certificates")
+    options = ("--variant=apt", "--include=ca-certificates")
     settings = tree.with_name("apt.conf")
     settings.write_text(run("apt-config", "dump", "--no-empty", *(f"Acquire::{name}" for name in MIRROR_SETTINGS)))
     run("mmdebstrap", *options, f"--aptopt={settings}", "bookworm", tree, *sources)
     container = buildah("from", "scratch")
     buildah("add", container, tree, "/")
-    buildah("config", "--env=PATH=/usr/sbin:/usr/bin", f"--env=PIP_CERT={CA_BUNDLE}", container)
+    buildah("add", container, sys.base_prefix, sys.base_prefix)
+    path = f"--env=PATH={sys.base_prefix}/bin:/usr/sbin:/usr/bin"
+    buildah("config", path, f"--env=PIP_CERT={CA_BUNDLE}", container)
     if index := os.environ.get("PIP_INDEX_URL"):
         buildah("config", f"--env=PIP_INDEX_URL={index}", container)
     buildah("commit", "--rm", container, "localhost/base")

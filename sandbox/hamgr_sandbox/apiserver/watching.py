@@ -64,7 +64,7 @@ class Watch:
             return current, options.initial_events
         return (asked, False) if asked else (current, True)
 
-    async def lines(self) -> AsyncGenerator[bytes, None]:
+    async def lines(self) -> AsyncGenerator[bytes]:
         """The lines to send, in order, until the timeout or until the watcher has fallen behind."""
         storage = self._registry.storage
         revision, existing = self._start()

@@ -20,6 +20,8 @@ def write_release(reference: str, archive: Path, scratch: Path) -> None:
     """Raises BuildError, OSError."""
     checksums = read_checksums()
     trusted = [Path(folder) for folder in (sys.prefix, *hamgr.__path__, *hamgr_agents.__path__)]
+    if sys.base_prefix != "/usr":  # this Python is in no Debian package
+        trusted.append(Path(sys.base_prefix))
 
     def finish(layer: Layer) -> None:
         remove_local_files(layer, checksums, trusted)

@@ -4,6 +4,7 @@ import importlib.util
 import os
 import re
 import shutil
+import ssl
 import sys
 import sysconfig
 from collections.abc import Mapping
@@ -66,7 +67,8 @@ def _build_python() -> Layer:
     layer, stdlib = Layer(), Path(sysconfig.get_path("stdlib")).resolve()
     layer.add_programs([str(_PYTHON)])
     build_files = Path(sysconfig.get_config_var("LIBPL")).name
-    layer.add_tree(stdlib, stdlib, skip=("site-packages", "test", "idlelib", "ensurepip", "lib2to3", build_files))
+    layer.add_tree(stdlib, stdlib, skip=("site-packages", "test", "idlelib", "ensurepip", build_files))
+    layer.remove_files([stdlib / "sitecustomize.py"])
     layer.add_libraries(stdlib.glob("lib-dynload/*.so"))
     layer.add_link("/usr/local/bin/python3", _PYTHON)
     return layer
@@ -149,7 +151,7 @@ def _build_hamgr() -> Layer:
         if file.name == "LICENSE":
             layer.add_file(info / file.name, Path(file.locate()))
     layer.add_text(_CA_BUNDLE, read_public_certificates())  # for alerts to HTTPS webhooks
-    layer.add_link("/usr/lib/ssl/cert.pem", _CA_BUNDLE)
+    layer.add_link(ssl.get_default_verify_paths().openssl_cafile, _CA_BUNDLE)
     for folder in map(Path, ("/usr/share/common-licenses", "/usr/share/zoneinfo")):
         layer.add_tree(folder, folder, skip=("posix", "right"))
     for script in hamgr.entry_points.select(group="console_scripts"):

@@ -59,7 +59,7 @@ class Hamgrd:
         }
         self.config.write_text(yaml.safe_dump(settings | self.more | changes))
 
-    def start(self, log_to=None) -> "Hamgrd":
+    def start(self, log_to=None) -> Hamgrd:
         environment = os.environ | {"NOTIFY_SOCKET": str(self.home / "notify"), "WATCHDOG_USEC": "1000000"}
         with open(self.home / "log" if log_to is None else log_to, "ab", buffering=0) as log:
             self.process = subprocess.Popen(

@@ -28,8 +28,6 @@ def package() -> Path:
     require_container()
     if not (shutil.which("dh") and shutil.which("dh_virtualenv")):
         pytest.skip("no debhelper or dh-virtualenv: make setup-tests")
-    if sys.version_info[:2] != (3, 11):
-        pytest.skip("the package is for Debian 12's Python 3.11")
     build = ["env", "--unset=SSL_CERT_FILE", CHECKOUT / "tools/deb", sys.executable]  # pip needs public authorities
     stamp = Path(hamgr.version.__file__)
     stamped_at = stamp.stat().st_mtime_ns

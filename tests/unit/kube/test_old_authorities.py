@@ -7,7 +7,6 @@ import threading
 from contextlib import closing
 from http.client import HTTPSConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from types import SimpleNamespace
 
 import pytest
 
@@ -25,7 +24,7 @@ class Answer(BaseHTTPRequestHandler):
 
 
 @pytest.fixture
-def port(tmp_path, monkeypatch):
+def port(tmp_path):
     def issue(name, *options):
         key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key")
         command = ["openssl", "req", "-x509", "-config", "/dev/null", *key, "-subj", f"/CN={name}", *options]
@@ -35,7 +34,6 @@ def port(tmp_path, monkeypatch):
         issue(name, "-addext", "basicConstraints=CA:TRUE")
     names = ("-addext", "subjectAltName=IP:127.0.0.1", "-addext", "authorityKeyIdentifier=none")
     issue("server", "-CA", "ca.crt", "-CAkey", "ca.key", *names)
-    monkeypatch.setattr("urllib3.util.ssl_.sys", SimpleNamespace(version_info=(3, 13)))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
     with HTTPServer(("127.0.0.1", 0), Answer) as server:

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[3]
 def test_python_user_and_entrypoint_agree():
     text, recipe = (ROOT / "Containerfile").read_text(), RECIPES["hamgr"]
     python = re.search(r"ARG PYTHON=python:([\d.]+)-", text)[1]
-    assert python in re.search(r"\$\(or \$\(PYTHONS\),([^)]+)\)", (ROOT / "Makefile").read_text())[1].split()
+    assert python == (ROOT / ".python-version").read_text().strip()
     assert f"USER {recipe.user}\nENTRYPOINT {json.dumps(recipe.entrypoint)}" in text
     assert f"nonroot:x:{recipe.user}::/:/bin/sh >> /etc/passwd" in text
 

@@ -1,10 +1,9 @@
-"""requirements.lock: everything that pyproject.toml asks for, exact, with hashes, for each Python that is supported."""
+"""requirements.lock: everything that pyproject.toml asks for, exact, with hashes."""
 
 import re
 import tomllib
 from pathlib import Path
 
-import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -12,7 +11,7 @@ ROOT = Path(__file__).parents[3]
 TEXT = (ROOT / "requirements.lock").read_text()
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 SANDBOX = tomllib.loads((ROOT / "sandbox" / "pyproject.toml").read_text())
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
+PYTHON = (ROOT / ".python-version").read_text().strip()
 
 
 def wanted() -> list[Requirement]:
@@ -37,9 +36,8 @@ def test_every_entry_is_one_version_with_hashes():
         assert all(re.fullmatch(r"sha256:[0-9a-f]{64}", value) for value in hashes), requirement
 
 
-@pytest.mark.parametrize("python", PYTHONS)
-def test_each_python_gets_what_the_project_asks_for(python):
-    here = {"python_version": python, "python_full_version": f"{python}.0", "sys_platform": "linux"}
+def test_the_lock_has_what_the_project_asks_for():
+    here = {"python_version": PYTHON, "python_full_version": f"{PYTHON}.0", "sys_platform": "linux"}
     chosen = [entry for entry, _ in locked() if entry.marker is None or entry.marker.evaluate(here)]
     versions = {canonicalize_name(entry.name): str(entry.specifier)[2:] for entry in chosen}
     assert len(versions) == len(chosen), "a package is there in two versions"

@@ -4,7 +4,8 @@
 set -euo pipefail
 out=$1 python=$2
 root=$out/debian.tree # setuptools does not search a directory with a dot for packages
-site=/opt/hamgr/lib/python3.11/site-packages
+interpreter=$(realpath "$python") # the guests get a copy: Debian 12's own is too old
+site=/opt/hamgr/lib/${interpreter##*/}/site-packages
 export LC_ALL=C PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 umask 022
 
@@ -12,7 +13,7 @@ inside() { env -i PATH=/usr/sbin:/usr/bin chroot "$root" "$@"; }
 write() { install -D -m 644 /dev/stdin "$root$1"; }
 
 install_debian() {
-    local packages=linux-image-amd64,tiny-initramfs,systemd-sysv,python3,iproute2,procps,psmisc,e2fsprogs,socat
+    local packages=linux-image-amd64,tiny-initramfs,systemd-sysv,iproute2,procps,psmisc,e2fsprogs,socat
     rm -rf --one-file-system "$root"
     # shellcheck disable=SC2016
     unshare --mount --pid --fork --mount-proc mmdebstrap --variant=essential \
@@ -26,21 +27,22 @@ install_debian() {
 }
 
 install_hamgr() {
-    local pip_install=("$python" -m pip install --no-compile --upgrade --python-version 3.11 --only-binary :all: --target "$root$site")
+    local pip_install=("$python" -m pip install --no-compile --upgrade --only-binary :all: --target "$root$site")
     rm -rf build/lib "$out"/*.whl "$root$site"/hamgr*
     "$python" -m pip wheel --no-deps --no-build-isolation --wheel-dir "$out" .
     "$python" -m pip freeze --exclude-editable >"$out/versions"
     if cmp -s "$out/versions" "$root/opt/hamgr/versions"; then
         "${pip_install[@]}" --no-deps "$out"/*.whl
     else
-        inside python3 -m venv --clear --without-pip /opt/hamgr
+        cp -a --parents "${interpreter%/bin/*}" "$root"
+        inside "$interpreter" -m venv --clear --without-pip /opt/hamgr
         "${pip_install[@]}" --constraint "$out/versions" "$out"/*.whl
         cp "$out/versions" "$root/opt/hamgr"
     fi
     cp "$root$site"/bin/hamgr* "$root/opt/hamgr/bin"
     sed -i '1c#!/opt/hamgr/bin/python' "$root"/opt/hamgr/bin/hamgr*
     ln -sf /opt/hamgr/bin/hamgr "$root/usr/bin"
-    inside python3 -m compileall -q "$site"
+    inside "$interpreter" -m compileall -q "$site"
     cp -r systemd/. "$root/etc/systemd/system"
 }
 
