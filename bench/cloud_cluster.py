@@ -9,7 +9,7 @@ from collections.abc import Callable
 from datetime import datetime
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pymysql
 import yaml
@@ -57,8 +57,6 @@ _RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"} | {name: f"{nam
 _RESETTERS = "app.kubernetes.io/component=resetter"
 _BASELINES = ("taint", "plain")
 
-T = TypeVar("T")
-
 
 def make_deployment(system: str) -> list[Obj]:
     """Return the tutorial's MariaDB under the system's name."""
@@ -95,7 +93,7 @@ def _make_decoy(node: str) -> Obj:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def wait_for(find: Callable[[], T | None], what: str) -> T:
+def wait_for[T](find: Callable[[], T | None], what: str) -> T:
     """Poll until there is a result. Servers may be unreachable meanwhile. Raises NotInTime."""
     deadline, problem = time.monotonic() + PATIENCE_S, ""
     while time.monotonic() < deadline:

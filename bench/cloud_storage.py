@@ -180,7 +180,7 @@ def _run_missing(options: argparse.Namespace, runs: list[Run], saved: Path) -> N
 def _load_runs(saved: Path) -> list[Run]:
     try:
         return [Run(**each) for each in json.loads(saved.read_text())] if saved.exists() else []
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         sys.exit(f"cloud_storage: {saved} is damaged, or of another version; run without --resume and --report")
 
 

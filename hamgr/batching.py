@@ -9,12 +9,9 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Hashable
 from concurrent.futures import Future, wait
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class BatchedReads(Generic[T]):
+class BatchedReads[T]:
     """Who asks while the same read is under way shares the next one with all who do. Thread-safe."""
 
     def __init__(self, patience_s: float) -> None:

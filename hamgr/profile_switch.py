@@ -81,7 +81,7 @@ def claim_store(
         marker = store.get(FORMAT)
         try:
             secret = fetch_or_create_secret(kube, namespace)
-        except (Forbidden, NotFound):
+        except Forbidden, NotFound:
             if store.config.in_kubernetes:
                 raise
             return None  # as installed before there were profiles; the light one cannot start without this Secret

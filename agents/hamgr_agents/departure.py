@@ -95,7 +95,7 @@ def _volumes_left(ctx: ActionContext, pod: Obj) -> tuple[list[Volume], list[str]
             continue
         try:
             disks.append(volume_behind(ctx, namespace, claim))
-        except (NotFound, UnboundClaim):
+        except NotFound, UnboundClaim:
             continue
         except UnusableVolume:
             silent.append(claim)

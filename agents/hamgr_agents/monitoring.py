@@ -186,7 +186,7 @@ def sick_disk(ctx: ActionContext, pod: Obj) -> ActionResult | None:
     for claim in written_claims(pod) if disks else ():
         try:
             pv = volume_behind(ctx, ctx.text("namespace"), claim).pv
-        except (NotFound, UnusableVolume):
+        except NotFound, UnusableVolume:
             continue
         view = disks.get(pv)
         if view is None or not view.trouble:

@@ -57,7 +57,7 @@ def why_misled(ctx: ActionContext, pod: Obj) -> str:
     for claim in claims_of(pod):
         try:
             volume = volume_behind(ctx, ctx.text("namespace"), claim)
-        except (NotFound, UnusableVolume):
+        except NotFound, UnusableVolume:
             continue
         if refused := _refused_here(ctx, attachments(access(ctx).kube, volume)):
             return _told(volume, refused)

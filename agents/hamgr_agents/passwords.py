@@ -48,7 +48,7 @@ def find_password(pod: Mapping[str, Any], variables: Sequence[str], read: Callab
             for source in _mounted_at(pod, container, PurePosixPath(path)) if path else _imported(container, variable):
                 try:
                     read(source.secret, source.key)
-                except (KeyError, NotFound, Forbidden):
+                except KeyError, NotFound, Forbidden:
                     continue
                 return source
     return PasswordSource()

@@ -72,7 +72,7 @@ class Admission:
         """Return once the pod is bound. Raises NotAdmitted, ActionTimeout, KubeError."""
         try:
             result = settle(self._ctx, self._step, lambda: self._cache.revisions(POD, self._ctx.resource), _PAUSE_S)
-        except (ActionTimeout, KubeError):
+        except ActionTimeout, KubeError:
             with suppress(KubeError):  # else the next start, stop or leader deletes it
                 delete_gracefully(self._kube, self._pod)
             raise

@@ -97,7 +97,7 @@ def _delete(ctx: ActionContext, snapshot: Obj) -> None:
     path = VOLUME_SNAPSHOT.path(wanted_by(ctx).snapshot, ctx.text("namespace"))
     try:
         access(ctx).kube.delete(path, uid=uid_of(snapshot), grace=0, timeout_s=_DELETE_S)
-    except (NotFound, Conflict):
+    except NotFound, Conflict:
         return  # this one is gone already
 
 

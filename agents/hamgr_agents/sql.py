@@ -10,7 +10,7 @@ import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 from hamgr.tracing import TRACING
 
@@ -34,7 +34,7 @@ STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = '
 UNACKNOWLEDGED = "information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"
 """Where the sessions are whose commits wait for a replica."""
 
-Admit: TypeAlias = Callable[[str, float], float]
+type Admit = Callable[[str, float], float]
 """The leader's gate: (what is asked, seconds it wants) -> seconds it gets. Raises Barred."""
 
 
@@ -351,7 +351,7 @@ def _holder_busy_s(session: Session) -> float:
     try:
         asked = f"SELECT MAX({TIME_MS}) FROM information_schema.processlist WHERE id = IS_USED_LOCK(%s)"
         return float(session.one(asked, _SESSION) or 0) / 1000
-    except (pymysql.MySQLError, OSError):
+    except pymysql.MySQLError, OSError:
         return math.inf
 
 

@@ -172,7 +172,7 @@ def _request(ca: Sequence[Path], url: str, data: bytes | None, timeout_s: float)
         raise NotDelivered(f"{hide_url_tokens(url)} is not a valid URL. Percent-encode any /, ? or # in its password")
     try:
         addresses = list(find_addresses(host))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         raise _TryAgain("cannot be reached: its name does not resolve") from None
     target = urllib3.util.parse_url(url)
     tls = _make_tls_context(ca) if target.scheme == "https" else None
@@ -182,7 +182,7 @@ def _request(ca: Sequence[Path], url: str, data: bytes | None, timeout_s: float)
         raise _TryAgain(f"cannot be trusted: {error}") from None
     except TimeoutError:
         raise _TryAgain(f"did not answer within {timeout_s:g} s") from None
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         raise _TryAgain("cannot be reached") from None
 
 

@@ -50,7 +50,7 @@ def send_request(
             try:
                 connection.request("GET" if data is None else "POST", target.request_uri, data, headers)
                 response = connection.getresponse()
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 if is_cut.is_set():
                     raise TimeoutError from None
                 raise

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields, replace
-from typing import Any, ClassVar, Generic, TypeVar, cast
+from typing import Any, ClassVar, cast
 
 from hamgr.api.exits import Exit
 from hamgr.api.status import CRITICAL, Finding
@@ -18,7 +18,6 @@ from hamgr.api.wire import from_value
 VERSION = 1
 """Rises when a request's meaning changes, or when leaving a new field out would do something else than was asked."""
 
-A = TypeVar("A")
 _TOLD = 100  # characters of a value that are worth a line of the record
 
 
@@ -42,7 +41,7 @@ class Verb:
     sets: Mapping[str, Any] = field(default_factory=dict)
 
 
-class Request(Generic[A]):
+class Request[A]:
     """What all requests have: their kind, what answers them, and the verbs that are nothing but this request."""
 
     kind: ClassVar[str]

@@ -23,9 +23,8 @@ from hamgr.nesting import load_json
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
-    from typing import Any, TypeVar
+    from typing import Any
 
-    T = TypeVar("T")
 
 _NAMED = 8
 MOST_OF_A_KIND = 20  # findings with one code that a report lists
@@ -574,7 +573,7 @@ def _fits(value: object, declared: str) -> bool:
     return isinstance(value, dict)  # a document of its own
 
 
-def _decode(cls: type[T], raw: object) -> T:
+def _decode[T](cls: type[T], raw: object) -> T:
     if not isinstance(raw, dict):
         raise ValueError(f"the status document has {raw!r} where a {cls.__name__} is expected")  # noqa: TRY004
     known: dict[str, Any] = {}

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
-from typing import Any, TypeVar, get_type_hints
+from typing import Any, get_type_hints
 
 from hamgr.cib.typed import parse_value
-
-T = TypeVar("T")
 
 
 def to_value(document: Any) -> dict[str, Any]:
@@ -16,7 +14,7 @@ def to_value(document: Any) -> dict[str, Any]:
     return {item.name: _plain(getattr(document, item.name)) for item in fields(document)}
 
 
-def from_value(cls: type[T], value: object, *, strict: bool) -> T:
+def from_value[T](cls: type[T], value: object, *, strict: bool) -> T:
     """Read `to_value`'s answer. Raises ValueError that says what is wrong.
 
     strict: a key that the dataclass does not have is an error. It has to be where something is ordered, since what the

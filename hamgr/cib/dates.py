@@ -22,7 +22,7 @@ def parse_date(text: str) -> int | None:
     day, _, clock = text.strip().replace("T", " ", 1).partition(" ")
     try:
         return seconds(datetime.combine(_day(day), time.fromisoformat(clock.replace(" ", "") or "00:00")))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -691,7 +691,7 @@ def _started_from_json(document: Any) -> Started | None:
             bool(document.get("has_failed")),
             bool(document.get("may_be_promoted")),
         )
-    except (TypeError, ValueError, KeyError, AttributeError):
+    except TypeError, ValueError, KeyError, AttributeError:
         return None
 
 

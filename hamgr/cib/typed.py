@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import json
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from pydantic import TypeAdapter
     from pydantic_core import ErrorDetails
 
-T = TypeVar("T")
 
 _EXPECTED = {
     "bool_type": "bool",
@@ -25,7 +24,7 @@ _EXPECTED = {
 }
 
 
-def checked(value: T) -> T:
+def checked[T](value: T) -> T:
     """Return the same dataclass instance if all in it has the declared type. Raises ValueError with the place."""
     from pydantic import ValidationError
 
@@ -37,7 +36,7 @@ def checked(value: T) -> T:
     return value
 
 
-def parse_value(cls: type[T], value: object, *, forbid_unknown: bool) -> T:
+def parse_value[T](cls: type[T], value: object, *, forbid_unknown: bool) -> T:
     """Build a dataclass from JSON values. Raises ValueError with the place."""
     from pydantic import ValidationError
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import A, Request
+from hamgr.api.requests import Request
 from hamgr.api.wire import to_value
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.leader_client import ask_through
@@ -17,15 +17,13 @@ from hamgr.cli.typed_workload import reword_typed
 from hamgr.cli.waiting import until_rest, wait_option
 from hamgr.store.store import Store
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def order_options(function: F) -> F:
+def order_options[F: Callable[..., Any]](function: F) -> F:
     """The options `--output` and `--wait`; their values are `output` and `wait_s`."""
     return output_option()(wait_option(function))
 
 
-def carry_out(
+def carry_out[A](
     ctx: click.Context, request: Request[A], said: Callable[[A], str], output: str, wait_s: float | None
 ) -> int:
     """Ask the leader, print its answer, and wait for as long as is wanted. Raises CommandError, StoreError.
@@ -40,7 +38,7 @@ def carry_out(
     return Exit.OK
 
 
-def carry_out_through(
+def carry_out_through[A](
     store: Store, request: Request[A], said: Callable[[A], str], output: str, wait_s: float | None, **more: object
 ) -> None:
     """As `carry_out`, with a connection that is open already. more: what else programs are told."""
@@ -52,6 +50,6 @@ def carry_out_through(
     until_rest(store, wait_s)
 
 
-def order_document(request: Request[A], answer: A) -> dict[str, object]:
+def order_document[A](request: Request[A], answer: A) -> dict[str, object]:
     """An order and its answer as hamgr/api/requests.py defines them."""
     return {"kind": request.kind, "body": to_value(request), "answer": to_value(answer)}

@@ -230,7 +230,7 @@ class _Client:
                 self._take(follow(self._store, Probe(round(slice_s, 3)), slice_s + _FIRST_LOOKS_S, self._take))
             except LeaderGone:
                 continue
-            except (StoreError, CommandError):
+            except StoreError, CommandError:
                 time.sleep(_LOOKS_EVERY_S)  # etcd or the leader is away, or the drill is over
 
     def _take(self, news: object) -> None:
@@ -249,7 +249,7 @@ def _until_whole(store: Store, struck_at: float, until: float, client: _Client, 
         time.sleep(_LOOKS_EVERY_S)
         try:
             doc, led = fetch(store)
-        except (StoreError, CommandError):
+        except StoreError, CommandError:
             since = None
             continue
         left = {finding.code for finding in doc.found}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -23,8 +23,6 @@ from hamgr.resources.adoption.workload import AdoptionError, Workload
 from hamgr.store.errors import RequestTimeout, StoreUnavailable
 from hamgr.store.store import Store
 
-F = TypeVar("F", bound=Callable[..., Any])
-
 
 def report(line: str) -> None:
     with suppress(OSError):  # a closed terminal must not leave the workload stopped
@@ -41,7 +39,7 @@ def interrupt_on_termination() -> None:
         signal.signal(number, signal.default_int_handler)
 
 
-def handover_options(function: F) -> F:
+def handover_options[F: Callable[..., Any]](function: F) -> F:
     for option in (
         click.option("--timeout", type=Span(), default="10min", show_default=True, help="Time limit for each step."),
         click.option("--dry-run", is_flag=True, help="Print the steps, and change nothing."),

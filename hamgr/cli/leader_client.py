@@ -9,7 +9,7 @@ from collections.abc import Callable
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import A, NotUnderstood, Request
+from hamgr.api.requests import NotUnderstood, Request
 from hamgr.api.wire import to_value
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
@@ -22,7 +22,7 @@ TIMEOUT_S = 20.0
 _MAY_BE_DONE = "It may have been carried out: see `hamgr events` and `hamgr status`"
 
 
-def ask(target: Target, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
+def ask[A](target: Target, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
     """Submit one request and return the leader's answer.
 
     Raises RequestRefused, RequestTimeout, StoreUnavailable and the store's other errors.
@@ -34,7 +34,7 @@ def ask(target: Target, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
         store.close()
 
 
-def ask_through(store: Store, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
+def ask_through[A](store: Store, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:
     """As `ask`, with a connection that is open already. Whoever gives up by Ctrl-C is told what becomes of it.
 
     If the leader is lost before it answers, its successor is asked, unless that could carry out an order twice.
@@ -58,12 +58,12 @@ def ask_through(store: Store, request: Request[A], timeout_s: float = TIMEOUT_S)
             raise RequestTimeout(f"{error}{doubt}{again}") from None
 
 
-def follow(store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None]) -> A:
+def follow[A](store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None]) -> A:
     """As `ask_through`, for what takes long: `on_told` gets what the leader tells meanwhile. Raises also LeaderGone."""
     return _ask(store, request, timeout_s, on_told)
 
 
-def _ask(store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None] | None) -> A:
+def _ask[A](store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None] | None) -> A:
     requests = Requests(store)
     ticket = requests.submit(request.kind, to_value(request), ttl_s=round(timeout_s) + 10)
     try:

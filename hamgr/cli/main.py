@@ -53,7 +53,7 @@ def _acts_as_plugin(arguments: list[str]) -> bool:
         return False
     try:
         return not has_settings() and ("--kubeconfig" in options or has_kubeconfig())
-    except (OSError, RuntimeError):  # a directory that is closed to this user, or no home directory
+    except OSError, RuntimeError:  # a directory that is closed to this user, or no home directory
         return False
 
 

@@ -4,22 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
-F = TypeVar("F", bound=Callable[..., Any])
 TEXT = "text"
 
 
-def output_option(*more: str) -> Callable[[F], F]:
+def output_option[F: Callable[..., Any]](*more: str) -> Callable[[F], F]:
     """The option `-o/--output`. more: what a verb can write besides text, json and yaml."""
     return click.option(
         "-o", "--output", type=click.Choice([TEXT, "json", "yaml", *more]), default=TEXT, show_default=True
     )
 
 
-def full_option() -> Callable[[F], F]:
+def full_option[F: Callable[..., Any]]() -> Callable[[F], F]:
     """The option `--full` of a verb that has a short form; see `wants_short_form`."""
     return click.option("--full", is_flag=True, help="Print all details on a terminal too, as into a pipe.")
 

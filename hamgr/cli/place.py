@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -27,10 +27,8 @@ from hamgr.cluster.tree import is_unique, whole_of
 from hamgr.resources.planner.preview import Foresight, roles_of
 from hamgr.store.store import Store
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def _options(function: F) -> F:
+def _options[F: Callable[..., Any]](function: F) -> F:
     for option in (
         click.option("--lifetime", type=Span(), metavar="DURATION", help="Undo it automatically after 30min, 2h, ..."),
         click.option("--once", is_flag=True, help="Undo it automatically as soon as it is carried out."),

@@ -35,7 +35,7 @@ def explain_helm_route(workload: Workload) -> str:
 def _is_helm_3() -> bool:
     try:
         done = subprocess.run(["helm", "version", "--short"], capture_output=True, timeout=10, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return done.stdout.lstrip(b"v").startswith(b"3.")
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -58,7 +58,6 @@ from hamgr.resources.adoption.workload import Patch
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
 
-F = TypeVar("F", bound=Callable[..., Any])
 _NOTICE_S = 30.0
 _OFFER_RECREATE = (
     "With its strategy RollingUpdate, an upgrade can run two servers on the disk, or hang and block failovers. "
@@ -66,7 +65,7 @@ _OFFER_RECREATE = (
 )
 
 
-def _label_options(function: F) -> F:
+def _label_options[F: Callable[..., Any]](function: F) -> F:
     for option in (
         output_option(),
         click.option("--dry-run", is_flag=True, help="Print the patch, and change nothing."),

@@ -75,7 +75,7 @@ def _read_renewal(kube: Kube, namespace: str, cluster: str) -> str:
     """A leader that dies cannot withdraw what it has published, but its Lease is no longer renewed."""
     try:
         lease = kube.get(LEASE.path(cluster, namespace), timeout_s=_READ_S)
-    except (Forbidden, NotFound):  # as with an earlier chart's Role; the status's own age then decides
+    except Forbidden, NotFound:  # as with an earlier chart's Role; the status's own age then decides
         return ""
     return str((lease.get("spec") or {}).get("renewTime") or "")
 

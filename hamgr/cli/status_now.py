@@ -117,5 +117,5 @@ def measure_age_s(at: str, now: datetime) -> float:
     """Return 0 for a time that cannot be read."""
     try:
         return (now - datetime.fromisoformat(at.replace("Z", "+00:00"))).total_seconds()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return 0.0

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import A, Diagnose, Diagnosis, ForgetSet, Request, Switchover
+from hamgr.api.requests import Diagnose, Diagnosis, ForgetSet, Request, Switchover
 from hamgr.api.status import StatusDoc
 from hamgr.cib import history
 from hamgr.cli.change import Change, check_file
@@ -92,7 +92,7 @@ class StoreLeader:
                     return f"{entry.id} on {state.name}"
         return ""
 
-    def ask(self, request: Request[A]) -> A:
+    def ask[A](self, request: Request[A]) -> A:
         return ask_through(self.store, request)
 
     def diagnose(self, text: str = "") -> Diagnosis:

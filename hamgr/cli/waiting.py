@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -17,7 +17,6 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.store.store import Store
 
-F = TypeVar("F", bound=Callable[..., Any])
 USUAL_S = 300.0
 _LOOKS_EVERY_S = 0.5
 _STATUS_S = 5.0  # for which the status is waited for: with hundreds of resources it takes its time
@@ -28,7 +27,7 @@ class StartFailed(CommandError):
     """The cluster is at rest, and a start since the last order has failed."""
 
 
-def wait_option(function: F) -> F:
+def wait_option[F: Callable[..., Any]](function: F) -> F:
     """The option `--wait[=TIME]`; its value is seconds, None where it was not given."""
     option = click.option(
         "--wait",

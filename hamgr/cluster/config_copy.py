@@ -20,7 +20,7 @@ def read_copy(secret: Obj, cluster: str, *, lost: bool = False) -> Revision | No
     try:
         value = load_json(zlib.decompress(base64.b64decode(secret["data"][cluster + _LOST if lost else cluster])))
         return Revision(int(value["revision"]), str(value["text"]), str(value["applied_by"]), str(value["applied_at"]))
-    except (KeyError, TypeError, ValueError, zlib.error):
+    except KeyError, TypeError, ValueError, zlib.error:
         return None
 
 

@@ -154,7 +154,7 @@ class Images:
                 elif self._clock() >= self._due_at.get(pull, -inf) and begun < _MOST_BEGUN:
                     begun += 1
                     self._begin(kube, pull, standby, read_node(pull.node))
-            except (Unavailable, AlreadyExists, Conflict):  # the next look tells
+            except Unavailable, AlreadyExists, Conflict:  # the next look tells
                 pass
             except KubeError as error:
                 self._later(pull, _AGAIN_S)

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
-class Memo(Generic[T]):
+class Memo[T]:
     """The last answer, for as long as what it was made of stays equal. Used by one thread.
 
     Not `functools.lru_cache`: to hash a cluster takes as long as the walk, while the same objects are equal at once.

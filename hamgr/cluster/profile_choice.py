@@ -67,7 +67,7 @@ def read_choice(secret: Obj, cluster: str) -> Choice:
         profile, account, switch = (str(said[name]) for name in ("profile", "account", "switch"))
         keys = base64.b64decode(data.get(cluster + _KEYS) or "")
         return Choice(profile, account, switch, bool(said["is_taken"]), keys, revision_of(secret))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         text = f"the key {cluster}{_CHOICE} of Secret {SECRET_NAME} is damaged: restore it, or remove it"
         raise Invalid(0, "Damaged", text) from None
 

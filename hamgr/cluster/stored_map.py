@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, KeysView, Mapping
 from dataclasses import asdict
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 
 from hamgr.cib.typed import parse_value
 from hamgr.store.values import Json, decode, encode
-
-T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -31,7 +29,7 @@ class StoredMap:
     def names(self) -> KeysView[str]:
         return self._values.keys()
 
-    def read(self, name: str, cls: type[T]) -> T | None:
+    def read[T](self, name: str, cls: type[T]) -> T | None:
         """Return the record as that dataclass. An unreadable one is logged and deleted."""
         try:
             return parse_value(cls, self._values[name], forbid_unknown=False) if name in self._values else None

@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import re
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
 from hamgr.clusterfile.options import instead
 from hamgr.clusterfile.source import ConfigError, Path, Source
 
-Model = TypeVar("Model", bound=BaseModel)
-
 _KINDS = {dict: "a mapping", list: "a list", type(None): "nothing"}
 
 
-def validated(source: Source, model: type[Model], context: object = None) -> Model:
+def validated[Model: BaseModel](source: Source, model: type[Model], context: object = None) -> Model:
     """The document as the model. Raises ConfigError with everything that is wrong, earlier findings included."""
     try:
         result = model.model_validate(source.value, context=context)

@@ -16,8 +16,9 @@ def add_cluster_name(text: str, cluster: str) -> str:
         tokens = yaml.scan(text.replace("\t", " "), yaml.SafeLoader)  # unlike `read_yaml`, it refuses tabs in JSON
         starts = (yaml.BlockMappingStartToken, yaml.FlowMappingStartToken)
         start = next(token for token in tokens if isinstance(token, starts))
-    except (ConfigError, yaml.YAMLError):
+    except ConfigError, yaml.YAMLError:
         return text
     at = start.end_mark
+    assert at is not None
     separator = ", " if isinstance(start, yaml.FlowMappingStartToken) else "\n" + " " * at.column
     return f'{text[: at.index]}cluster: "{cluster}"{separator}{text[at.index :]}'

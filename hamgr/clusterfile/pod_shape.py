@@ -7,12 +7,12 @@ and a forgotten dash must not stop that.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from hamgr.clusterfile.source import ConfigError, LimitError, read_yaml
 from hamgr.kube.template_text import load_template
 
-_Shape: TypeAlias = "dict[str, _Shape] | list[_Shape] | None"
+type _Shape = dict[str, _Shape] | list[_Shape] | None
 """A mapping with some of its fields, a list with the shape of its entries, or None for one value."""
 
 _EXPRESSIONS: _Shape = [{"key": None, "operator": None, "values": [None]}]

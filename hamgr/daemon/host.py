@@ -73,7 +73,7 @@ class KubeletWatch:
             self._connection.request("GET", self._path)
             response = self._connection.getresponse()
             response.read()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.close()
             return False
         return response.status == http.client.OK

@@ -14,7 +14,7 @@ def is_journal(stream: TextIO, environment: Mapping[str, str] | None = None) -> 
     named = (os.environ if environment is None else environment).get("JOURNAL_STREAM", "")
     try:
         status = os.fstat(stream.fileno())
-    except (OSError, ValueError):  # a stream in memory, or a closed one
+    except OSError, ValueError:  # a stream in memory, or a closed one
         return False
     return named == f"{status.st_dev}:{status.st_ino}"
 

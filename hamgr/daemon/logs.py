@@ -9,7 +9,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
-from typing import Any, Literal, TextIO, TypeAlias, cast
+from typing import Any, Literal, TextIO, cast
 
 import structlog
 
@@ -17,7 +17,7 @@ from hamgr.daemon.journal import is_journal, mark
 from hamgr.daemon.logsink import LogSink
 from hamgr.tracing import TRACING
 
-Form: TypeAlias = Literal["console", "journal", "json"]
+type Form = Literal["console", "journal", "json"]
 
 
 def form_for(stream: TextIO, environment: Mapping[str, str]) -> Form:
@@ -61,7 +61,7 @@ def _standard_error() -> LogSink:
         fd: int | None
         try:
             fd = stream.fileno()
-        except (AttributeError, OSError, ValueError):  # closed when we were started, or no file
+        except AttributeError, OSError, ValueError:  # closed when we were started, or no file
             fd = None
         sys.stderr = _sink = LogSink(fd, _told_dropped)
     return _sink

@@ -53,7 +53,7 @@ class Figures(Collector):
         try:
             entry = self._sources.store.get("status")
             document = StatusDoc.from_value(entry.value) if entry is not None else None
-        except (StoreError, ValueError):
+        except StoreError, ValueError:
             return
         if document is not None:
             yield from cluster_metrics(document)

@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, TypeAlias
+from typing import Any
 
 import structlog
 
@@ -64,7 +64,7 @@ class PodBlocked:
     programs: tuple[str, ...]
 
 
-Subject: TypeAlias = Volume | PodRemains | PodBlocked
+type Subject = Volume | PodRemains | PodBlocked
 
 
 # --- the leader's side -------------------------------------------------------------------------------------------

@@ -69,7 +69,7 @@ class NoLeaderAlert:
         text = str(applied.get("text", "")) if isinstance(applied, Mapping) else ""
         try:
             section = load_yaml(text, "the applied cluster file").section if applied is not None else ClusterSection()
-        except (ConfigError, LookupError, ValueError, TypeError, RecursionError):
+        except ConfigError, LookupError, ValueError, TypeError, RecursionError:
             return  # the leader reports that
         self._memory.section = section.model_dump(mode="json", by_alias=True, exclude_unset=True, include={"alerts"})
         self._configure_sender()

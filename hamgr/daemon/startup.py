@@ -5,20 +5,18 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 
 import structlog
 
 from hamgr.kube.errors import Unavailable
 from hamgr.store.errors import OtherProfile, StoreUnavailable
 
-T = TypeVar("T")
 _PAUSE_S = 2.0
 
 log = structlog.get_logger(__name__)
 
 
-def start_patiently(start: Callable[[], T], stop: threading.Event, pause_s: float = _PAUSE_S) -> T | None:
+def start_patiently[T](start: Callable[[], T], stop: threading.Event, pause_s: float = _PAUSE_S) -> T | None:
     """Return the result of `start`, or None if `stop` was set while waiting. Raises what `start` raises.
 
     Only a hamgrd in a pod waits: a kubelet would restart it up to five minutes late, whereas systemd does so at once.

@@ -63,5 +63,5 @@ def read_account(token_file: Path = SERVICE_ACCOUNT) -> str:
         claims = load_json(base64.urlsafe_b64decode(token_file.read_text().split(".")[1] + "=="))
         account = claims["kubernetes.io"]["serviceaccount"]
         return f"{account['name']}/{account['uid']}"
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return ""

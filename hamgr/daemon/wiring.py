@@ -531,7 +531,7 @@ class _FencerFactory:
         try:
             entry = self._store.get(PROMISES + target.node)
             promise = Promise.from_json(None if entry is None else entry.value)
-        except (StoreError, ValueError):
+        except StoreError, ValueError:
             return False
         if target.local and not promise.resets:
             return False

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
-from typing import Generic, NamedTuple, TypeVar
+from dataclasses import dataclass, replace
 
 from hamgr.api.codes import COMMITS_UNSYNCED, DATA_AT_RISK, LOSS_NOT_ACCEPTED, SYNC_UNSEEN, YES, look_up
 from hamgr.api.requests import CheckResult, Diagnosis
@@ -139,23 +138,21 @@ def _offer_replica_failover(facts: Facts, finding: Finding) -> Finding:
     return replace(finding, text=text)
 
 
-F_contra = TypeVar("F_contra", bound=DaemonFacts, contravariant=True)
-
-
-class Check(NamedTuple, Generic[F_contra]):
+@dataclass(frozen=True)
+class Check[F: DaemonFacts]:
     """in_status: False where the status reports the same from running pods, or the setup may be deliberate.
     profile: the only one in which it runs, if any. needs: returns why there is nothing to check, or an empty string."""
 
     name: str
-    run: Callable[[F_contra], Iterable[Finding]]
+    run: Callable[[F], Iterable[Finding]]
     in_status: bool = True
     profile: str = ""
-    needs: Callable[[F_contra], str] = needs.nothing
+    needs: Callable[[F], str] = needs.nothing
 
     def applies(self, facts: DaemonFacts) -> bool:
         return self.profile in ("", LIGHT if facts.is_light else ETCD)
 
-    def report(self, facts: F_contra) -> CheckResult:
+    def report(self, facts: F) -> CheckResult:
         found = tuple(dict.fromkeys(self.run(facts)))
         return CheckResult(self.name, found, "" if found else self.needs(facts))
 

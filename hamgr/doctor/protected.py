@@ -89,7 +89,7 @@ def find_applications(kube: Kube, catalog: Catalog, databases: Iterable[str]) ->
     for namespace in sorted(set(databases)):
         try:
             listed = kube.list(DEPLOYMENT.collection(namespace)).items
-        except (Forbidden, NotFound):  # `find_unprotected` reports the missing right
+        except Forbidden, NotFound:  # `find_unprotected` reports the missing right
             continue
         others = (Workload(DEPLOYMENT, obj, ()) for obj in listed if LABEL_PROTECT not in labels_of(obj))
         for each in (each for each in others if each.replicas and each.is_diskless(catalog.cache)):

@@ -36,7 +36,7 @@ def is_cut_off(call: Call) -> bool:
     """Return whether the copy takes its data for current, and knows nothing of the other copy."""
     try:
         return "UpToDate/DUnknown" in _run_drbdadm(call, "dstate", call.params.get("drbd_resource", "")).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False  # `check_drbd_settings` reports a drbdadm that does not run
 
 

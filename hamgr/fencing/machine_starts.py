@@ -8,7 +8,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import TypeAlias
 
 import structlog
 
@@ -16,7 +15,7 @@ from hamgr.api.status import Finding
 from hamgr.fencing.fencer.reasons import Reason, reason
 from hamgr.fencing.fencer.records import FenceRecord, Outcome
 
-Start: TypeAlias = Callable[[Sequence[FenceRecord], float, Callable[[], None]], Reason | None]
+type Start = Callable[[Sequence[FenceRecord], float, Callable[[], None]], Reason | None]
 
 _DISK_PAUSE_S, _CLOUD_PAUSE_S = 2.0, 15.0
 _SHOWS_START_S = 30.0  # until then, the cloud's "stopped" may be from before the start

@@ -122,6 +122,6 @@ def _holds(expression: Mapping[str, Any], values: Mapping[str, str]) -> bool:
 def _compared(operator: str, found: str | None, wanted: list[str]) -> bool:
     try:
         left, right = int(found or ""), int(wanted[0])
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return left > right if operator == "Gt" else left < right

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 AT_ONCE = 16
 
 
-def at_once(ask: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def at_once[T, R](ask: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """What `ask` says of each, in their order. All are asked, then the first error is raised, if there was one."""
     listed = list(items)
     if len(listed) < 2:

@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TypeVar
 
 import structlog
 
@@ -51,7 +50,6 @@ from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attached_pv, claims_of, find_bound_pv
 from hamgr.kube.workloads import find_parent
 
-T = TypeVar("T")
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
 """Called as (kind, type, object, old) with type ADDED, MODIFIED or DELETED, from the thread that watches the kind."""
 
@@ -265,7 +263,7 @@ class Cache:
         """A number that grows with each change of these kinds: to be given to `wait_change`."""
         return sum(self._reflectors[kind].changes for kind in kinds)
 
-    def wait_for(
+    def wait_for[T](
         self, look: Callable[[], T | None], timeout_s: float, cancelled: Callable[[], bool] = lambda: False
     ) -> T | None:
         """Call ``look`` now and after each change until it returns something other than None; None: time is up.

@@ -114,7 +114,7 @@ def _parse_pairs(text: str) -> dict[str, str]:
 def _parse_params(text: str) -> dict[str, str]:
     try:
         return select_settings(load_json(text)) if text else {}
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return {}
 
 

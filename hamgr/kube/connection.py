@@ -181,7 +181,7 @@ def _load(config: KubeConfig, *, is_refused: bool = False) -> tuple[Any, Any]:
     source = _source(config)
     try:
         _fill(settings, source, config.context, is_refused=is_refused)
-    except (BadConfiguration, Unauthorized):
+    except BadConfiguration, Unauthorized:
         raise
     except Exception as error:  # the loaders raise whatever a wrong file provokes: OS, key and type errors
         raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {error}") from error

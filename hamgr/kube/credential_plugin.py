@@ -88,7 +88,7 @@ def _run_plugin(plugin: dict[str, Any], cluster: dict[str, Any]) -> _Answer:
         return _Answer(failure=f"failed with exit code {process.returncode}: log in to your cluster again")
     try:
         return _parse_answer(output, plugin["apiVersion"])
-    except (AttributeError, KeyError, TypeError, ValueError):  # their messages may quote a token
+    except AttributeError, KeyError, TypeError, ValueError:  # their messages may quote a token
         return _Answer(failure=f"has printed no ExecCredential of {plugin['apiVersion']} with a token or certificate")
 
 

@@ -176,5 +176,5 @@ def _retry_after(headers: Mapping[str, str], status: Mapping[str, Any]) -> float
     said = headers.get("Retry-After") or (status.get("details") or {}).get("retryAfterSeconds")
     try:
         return float(said) if said is not None else None
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None

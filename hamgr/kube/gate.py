@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from hamgr.kube.errors import Barred
 
@@ -18,7 +17,7 @@ SPARE_S = 0.2
 LEAST_S = 1.0
 """A request that would get less is not sent: its answer would hardly come in time."""
 
-Gate: TypeAlias = Callable[[str, float], float]
+type Gate = Callable[[str, float], float]
 """(what is asked, seconds it wants) -> seconds it gets. Raises Barred."""
 
 

@@ -103,7 +103,7 @@ class WatchStream:
         """Wake whoever waits for the next event; the stream ends."""
         try:
             self._response.shutdown()
-        except (ValueError, RuntimeError, OSError):
+        except ValueError, RuntimeError, OSError:
             pass  # over already
 
 
@@ -285,7 +285,7 @@ class Kube:
         response.drain_conn()
         try:
             return parsedate_to_datetime(response.headers["Date"]).astimezone(UTC)
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return datetime.now(UTC)
 
     @contextmanager

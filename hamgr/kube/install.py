@@ -77,7 +77,7 @@ def read_cluster_name(kube: Kube, install: Install) -> str:
     try:
         found = kube.get(CONFIG_MAP.path(install.release or DEFAULT_RELEASE, install.namespace))
         return str(load_yaml(found["data"]["hamgrd.yaml"].encode())["cluster"])
-    except (KubeError, KeyError, TypeError, ValueError, yaml.YAMLError):
+    except KubeError, KeyError, TypeError, ValueError, yaml.YAMLError:
         return ""
 
 
@@ -103,7 +103,7 @@ def _read_release(kube: Kube, install: Install) -> tuple[Obj, Obj]:
         )
         release = load_json(gzip.decompress(base64.b64decode(base64.b64decode(record["data"]["release"]))))
         return dict(release["chart"]["values"]), dict(release.get("config") or {})
-    except (ValueError, KeyError, TypeError, OSError, EOFError, zlib.error):
+    except ValueError, KeyError, TypeError, OSError, EOFError, zlib.error:
         raise Invalid(0, "Damaged", f"Helm's record of release {install.release} cannot be read") from None
 
 

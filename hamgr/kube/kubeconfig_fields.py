@@ -82,7 +82,7 @@ def _read_oidc_token(config: dict[str, Any]) -> str:
     try:
         claims = load_json(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         is_valid = float(claims["exp"]) > time.time() + _OIDC_MARGIN_S
-    except (IndexError, KeyError, TypeError, ValueError):
+    except IndexError, KeyError, TypeError, ValueError:
         is_valid = False
     if not is_valid:
         raise ValueError("the `id-token` of its `auth-provider` has expired: any kubectl command renews it")

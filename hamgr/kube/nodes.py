@@ -53,7 +53,7 @@ def csi_node_ids(node: Mapping[str, Any]) -> dict[str, str]:
     """The machine's id for each of those drivers."""
     try:
         return dict(load_json(annotations_of(node)[CSI_NODE_IDS]).items())
-    except (KeyError, ValueError, AttributeError):
+    except KeyError, ValueError, AttributeError:
         return {}
 
 
@@ -69,7 +69,7 @@ def back_at(node: Mapping[str, Any]) -> float | None:
     try:
         since = datetime.fromisoformat(condition(node, "Ready")["lastTransitionTime"]).timestamp()
         joined = datetime.fromisoformat(node["metadata"]["creationTimestamp"]).timestamp()
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
     return since if ready(node) and since - joined > _JOINING_S else None
 

@@ -6,9 +6,9 @@ import hashlib
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
-Obj: TypeAlias = dict[str, Any]
+type Obj = dict[str, Any]
 """One object as it came from the API server. Those of the cache are shared: never change one, copy it first."""
 
 LABEL_CLUSTER = "hamgr.io/cluster"

@@ -127,5 +127,5 @@ def _parse_amount(text: str) -> int:
 
     try:
         return int(parse_quantity(text) * 1000)  # type: ignore[no-untyped-call]
-    except (ValueError, ArithmeticError):  # one odd pod must not end the watch
+    except ValueError, ArithmeticError:  # one odd pod must not end the watch
         return 0

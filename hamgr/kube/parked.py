@@ -153,7 +153,7 @@ def _has_begun_since(kube: Kube, at: datetime) -> bool:
     """Whether the controller manager that leads has taken over later than in that second."""
     try:
         lease = kube.get_shared(LEASE.path("kube-controller-manager", "kube-system"))
-    except (NotFound, Forbidden):
+    except NotFound, Forbidden:
         return False
     began = (lease.get("spec") or {}).get("acquireTime")
     return bool(began) and (datetime.fromisoformat(str(began)) - at).total_seconds() > 1

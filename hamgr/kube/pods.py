@@ -134,7 +134,7 @@ def _has_crashed_again(pod: Mapping[str, Any], container: Mapping[str, Any]) -> 
         return False
     try:
         ran = datetime.fromisoformat(ended["finishedAt"]) - datetime.fromisoformat(ended["startedAt"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return False
     return ran.total_seconds() < _BACK_OFF_RESET_S
 

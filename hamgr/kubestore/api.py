@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 
@@ -16,8 +16,6 @@ from hamgr.kube.objects import Obj
 from hamgr.kubestore.timing import LONGEST_DELAY_S, Delays, ExpiryClock
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreAuthError, StoreClosed, StoreConfigError, StoreUnavailable
-
-T = TypeVar("T")
 
 _PAUSE_S = 0.1
 _WINDOW_S = 240
@@ -86,7 +84,7 @@ class Api:
         """Send a request that is safe to repeat until it is answered."""
         return self.persist(lambda: self.attempt(method, path, body, deadline), deadline)
 
-    def persist(self, work: Callable[[], T], deadline: float) -> T:
+    def persist[T](self, work: Callable[[], T], deadline: float) -> T:
         """Repeat `work` while it raises NoAnswer."""
         while True:
             try:
@@ -118,7 +116,7 @@ class Api:
         try:
             with self.expiry_clock.waiting():
                 answer = self._kube.send_once(method, path, body, timeout_s)
-        except (NotFound, Conflict, AlreadyExists):
+        except NotFound, Conflict, AlreadyExists:
             raise
         except (Unavailable, Forbidden, Unauthorized) as error:
             failure = NoAnswer(error, request)

@@ -251,7 +251,7 @@ class KubeStore(Store):
         rows, packed = fit(revision, rows, rows.keys(), 0)
         try:
             self._api.persist(partial(self._replace, old, revision, rows, packed, deadline), deadline)
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return False
         self._fetch(self._api.make_deadline())  # only a read accepts another UID
         return True
@@ -290,13 +290,13 @@ class KubeStore(Store):
                         return True, self._replace(old, revision, rows, packed, deadline), is_repeat
                     if is_fresh:
                         return rows is not None, old, is_repeat
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     if self._api.count_left_s(deadline) <= 0:
                         raise StoreUnavailable(f"others write Secret {self._name} too often") from None
                 except NoAnswer:
                     is_repeat = True
                     raise
-                except (LeaseLost, StoreFull):
+                except LeaseLost, StoreFull:
                     if is_fresh:
                         raise
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from hamgr.api.wire import from_value
 from hamgr.store.values import Json
@@ -29,8 +28,6 @@ DESCRIBING_TASKS = ("start", "monitor", "promote", "demote", "migrate_from", "re
 """Unless they recur, their replies have `restart_params`."""
 RESTART_S = 20
 """For how long both daemons of a node with resources may be stopped before the node counts as lost."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +101,7 @@ class Update:
     boot_id: str = ""
 
 
-def parse(kind: type[T], value: Json) -> T | None:
+def parse[T](kind: type[T], value: Json) -> T | None:
     """Return the message, or None if it is malformed. Unknown fields are skipped."""
     try:
         return from_value(kind, value, strict=False)

@@ -91,7 +91,7 @@ class Wire:
         try:
             packet, (_, protocol, *_) = self._tap.recvfrom(_HEADER_BYTES)
             return _parse_packet(packet, protocol)
-        except (TimeoutError, BlockingIOError):
+        except TimeoutError, BlockingIOError:
             return None
 
 

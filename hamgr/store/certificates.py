@@ -40,7 +40,7 @@ def find_client_expiry(config: StoreConfig) -> float:
         return inf
     try:
         validity = parse_validity(read_file(config.cert))
-    except (OSError, ValueError):  # the TLS library reports such a file
+    except OSError, ValueError:  # the TLS library reports such a file
         return inf
     return validity.end if validity.is_due else inf
 

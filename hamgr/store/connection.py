@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 # gRPC's C core writes to stderr on its own; what matters of it comes back as exceptions.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
@@ -48,8 +48,6 @@ from hamgr.store.errors import (
     StoreUnavailable,
 )
 from hamgr.store.streams import Stream
-
-T = TypeVar("T")
 
 CHANNEL_OPTIONS = (
     ("grpc.keepalive_time_ms", 6000),  # below 5 s etcd punishes pings with GOAWAY
@@ -154,7 +152,7 @@ class Connection:
             since = self._created if self._last_contact is None else self._last_contact
         return max(0.0, self._clock() - since)
 
-    def call(
+    def call[T](
         self, operation: Callable[[Any], T], *, budget_s: float | None = None, linearizable: bool = True
     ) -> tuple[T, float]:
         """Run `operation(client)`, at other members when one fails, within `budget_s` (default: request_timeout_s).
@@ -261,7 +259,7 @@ class Connection:
         for endpoint in self._endpoints:
             endpoint.close()
 
-    def _attempt(self, endpoint: Endpoint, operation: Callable[[Any], T], timeout_s: float) -> T:
+    def _attempt[T](self, endpoint: Endpoint, operation: Callable[[Any], T], timeout_s: float) -> T:
         client = self._take(endpoint)
         client.timeout = max(0.01, timeout_s)
         try:
@@ -313,7 +311,7 @@ class Connection:
                 if (pem := _pem(self.config)) == self._pem:
                     return
                 self._pem, self._credentials = pem, _credentials(pem)
-            except (OSError, StoreConfigError):  # they are being replaced
+            except OSError, StoreConfigError:  # they are being replaced
                 return
             former, self._endpoints = self._endpoints, _endpoints(self.config, self._credentials)
         for endpoint in former:

@@ -9,7 +9,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
-from typing import Any, TypeVar
+from typing import Any
 
 from hamgr.store.certificates import Validity
 from hamgr.store.config import StoreConfig
@@ -18,8 +18,6 @@ from hamgr.store.errors import StoreError
 
 _CHANGE_S = 5.0
 _CHECK_S = 2.0
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +83,7 @@ def _call(config: StoreConfig, verb: str, **fields: Any) -> Any:
     return call_once(config, partial(call_members, verb=verb, **fields), _CHANGE_S)
 
 
-def call_once(config: StoreConfig, operation: Callable[[Any], T], timeout_s: float) -> T:
+def call_once[T](config: StoreConfig, operation: Callable[[Any], T], timeout_s: float) -> T:
     """Run an operation on a connection of its own. One attempt may take all of the time."""
     with closing(Connection(replace(config, attempt_timeout_s=timeout_s))) as connection:
         return connection.call(operation, budget_s=timeout_s)[0]

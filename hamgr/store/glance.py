@@ -35,7 +35,7 @@ def glance(config: StoreConfig, keys: Iterable[str]) -> tuple[dict[str, Any], tu
             kvs = [kv for each in ranges for kv in each]
             values = {wanted[b64decode(kv["key"]).decode()]: load_json(b64decode(kv["value"])) for kv in kvs}
             return values, tuple(sorted({str(alarm.get("alarm")) for alarm in alarms.get("alarms") or ()}))
-        except (urllib3.exceptions.HTTPError, OSError, ValueError, KeyError, TypeError, AttributeError):
+        except urllib3.exceptions.HTTPError, OSError, ValueError, KeyError, TypeError, AttributeError:
             continue
     return None
 

@@ -49,5 +49,5 @@ def unpack(value: Json) -> RecentLog | None:
         text = zlib.decompress(base64.b64decode(value["log"])).decode()
         since = float(value["since"])
         return RecentLog(since, tuple(text.split("\n")) if text else ()) if is_date(since) else None
-    except (TypeError, KeyError, ValueError, zlib.error):
+    except TypeError, KeyError, ValueError, zlib.error:
         return None

@@ -213,7 +213,7 @@ class RequestQueue:
                     deletes=(key,),
                     compares={key: entry.mod_revision},
                 )
-            except (CompareFailed, LeaseLost):
+            except CompareFailed, LeaseLost:
                 continue  # withdrawn or expired in the meantime
             self._leases[request.id] = entry.lease
             yield request
@@ -265,5 +265,5 @@ def find_user_name() -> str:
     """The user of a container may have no passwd entry."""
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return "unknown"

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Mapping
-from typing import TypeVar
-
-K = TypeVar("K")
 
 REPEATS_KEPT = 10
 
 
-def choose_evictions(causes: Mapping[K, Hashable], keep: int) -> list[K]:
+def choose_evictions[K](causes: Mapping[K, Hashable], keep: int) -> list[K]:
     """Return the entries to delete so that `keep` remain. `causes` maps each entry to its cause, oldest first.
 
     Entries with `REPEATS_KEPT` newer ones of the same cause go first, then the oldest.

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from hamgr.threads.busy import FEWER_COLLECTIONS
-
-T = TypeVar("T")
 
 
 class Submit(Protocol):
     """Has a question answered elsewhere. It must not touch what belongs to the control thread."""
 
-    def __call__(self, question: Callable[[], T], /) -> Future[T]: ...
+    def __call__[T](self, question: Callable[[], T], /) -> Future[T]: ...
 
 
 class Apart:
@@ -26,7 +24,7 @@ class Apart:
         self._wake = wake
         self._wait_s = wait_s
 
-    def submit(self, question: Callable[[], T]) -> Future[T]:
+    def submit[T](self, question: Callable[[], T]) -> Future[T]:
         """See `Submit`."""
         answer = self._pool.submit(FEWER_COLLECTIONS()(question))
         if not (self._wait_s and wait([answer], self._wait_s).done):

@@ -96,7 +96,7 @@ def _live(source: Source) -> Handler:
         while request.transport is not None and not request.transport.is_closing():
             try:
                 revision = await asyncio.to_thread(source.revision)
-            except (StoreError, ValueError):
+            except StoreError, ValueError:
                 revision = _UNREADABLE  # the page tries to reload, fails, and marks itself as out of date
             if revision != said or quiet_s >= _QUIET_S:
                 await stream.write(f"event: changed\ndata: {revision}\n\n".encode())

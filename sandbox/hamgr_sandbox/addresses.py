@@ -122,7 +122,7 @@ def _registry() -> Path:
 def _owner(folder: Path, slot: int) -> str | None:
     try:
         owner = json.loads((folder / f"slot-{slot}").read_text())["directory"]
-    except (FileNotFoundError, ValueError, KeyError):
+    except FileNotFoundError, ValueError, KeyError:
         return None
     return str(owner) if Path(owner).is_dir() else None
 

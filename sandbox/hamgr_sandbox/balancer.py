@@ -17,14 +17,13 @@ import subprocess
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeAlias
 
 from hamgr_sandbox.client import ApiError, Client, Informer, Key, KubeconfigError, Object, all_synced, key_of
 from hamgr_sandbox.controllers.workqueue import WorkQueue
 
 log = logging.getLogger(__name__)
 
-Backend: TypeAlias = tuple[str, int]  # address and port of a ready endpoint
+type Backend = tuple[str, int]  # address and port of a ready endpoint
 
 SERVICE_NAME = "kubernetes.io/service-name"
 CONNECT_TIMEOUT_S = 1.0

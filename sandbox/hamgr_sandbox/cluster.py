@@ -248,7 +248,7 @@ class Sandbox:
             try:
                 if self.host(name).kill_container(namespace, pod, container):
                     return
-            except (OSError, SandboxError):  # no runtime answers there: a crashed or frozen node
+            except OSError, SandboxError:  # no runtime answers there: a crashed or frozen node
                 continue
         what = f"container {container!r} of pod" if container else "pod"
         text = f"no running {what} {namespace}/{pod} on any node that answers"

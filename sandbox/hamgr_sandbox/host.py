@@ -153,7 +153,7 @@ class Host(Machine):
         """The partitions in force."""
         try:
             listed = json.loads(self._layout.cuts(self.name).read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return []
         return [Cut(Peer(peer), Direction(direction)) for peer, direction in listed]
 

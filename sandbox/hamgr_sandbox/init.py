@@ -119,7 +119,7 @@ class Init:
     def _held(self) -> frozenset[str]:
         try:
             return frozenset(json.loads(Path(self._spec.held).read_text()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return frozenset()
 
     def _reap(self) -> None:

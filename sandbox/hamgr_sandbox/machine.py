@@ -67,7 +67,7 @@ class Machine:
         """The init, or None when the machine does not run."""
         try:
             pid, ticks = json.loads(self._record_file.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         process = ProcessId(pid, ticks)
         return process if process.alive() else None
@@ -132,7 +132,7 @@ class Machine:
         """The services that were told to stay down."""
         try:
             return frozenset(json.loads(self.held_file.read_text()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return frozenset()
 
     def _hold(self, names: frozenset[str] | set[str]) -> None:

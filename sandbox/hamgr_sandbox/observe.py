@@ -66,7 +66,7 @@ async def _keys(etcd: EtcdAccess) -> dict[str, dict[str, Any]] | None:
         for endpoint in etcd.endpoints:
             try:
                 return {**await _range(session, endpoint, "leader"), **await _range(session, endpoint, "members/")}
-            except (aiohttp.ClientError, TimeoutError, ValueError):
+            except aiohttp.ClientError, TimeoutError, ValueError:
                 continue
     return None
 

@@ -234,6 +234,6 @@ def test_damaged_documents_are_read_or_refused(at: int, length: int, instead: st
     """Cut a piece out of a CIB, put noise in its place: the outcome is a model or a CibError, nothing else."""
     try:
         read = load_xml(_MUTABLE[:at] + instead + _MUTABLE[at + length :] or "<")
-    except (CibError, OSError):
+    except CibError, OSError:
         return
     assert read.resources is not None

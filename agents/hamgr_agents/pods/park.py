@@ -48,7 +48,7 @@ class PodParking(PodBase):
             self._place(ctx, parked(wanted), leftover)
         except NotAdmitted as error:
             return ActionResult(Ocf.ERR_GENERIC, str(error))
-        except (AlreadyExists, Conflict):
+        except AlreadyExists, Conflict:
             pass  # tried again later
         except KubeError:
             self._next_start.recheck(ctx.name)

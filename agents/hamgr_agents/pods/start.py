@@ -422,7 +422,7 @@ class PodStart(PodBase):
                 continue  # of one whose modes nobody knows the strictest is assumed
             try:
                 volume = volume_behind(ctx, namespace, claim)
-            except (NotFound, UnusableVolume):
+            except NotFound, UnusableVolume:
                 claims.append((namespace, claim))
                 continue
             claims += claims_of_disk((namespace, claim), volume, via.cache.list(PV))

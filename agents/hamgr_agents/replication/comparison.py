@@ -104,7 +104,7 @@ class Comparison:
         try:
             with group.session(record.master) as primary, group.session(group.me) as replica:
                 return self._run_round(primary, replica)
-        except (Away, OSError):  # the monitors report a server that does not answer
+        except Away, OSError:  # the monitors report a server that does not answer
             return None
         except pymysql.MySQLError as error:
             if not is_silence(error):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from hamgr.resources.executor.sets import RESTORED
 from hamgr_agents.replication.damage import Damage
@@ -22,7 +22,6 @@ from hamgr_agents.sql import Admit, Login, Session
 if TYPE_CHECKING:
     from hamgr.resources.executor.sets import SharedRecord
 
-T = TypeVar("T")
 _OTHERS_S = 1.0  # for an answer of another instance: writes may wait meanwhile, or a replica has to part from it
 _LONGEST_PASSWORD = 96
 _RECORD_S = 1.0  # for a change of it
@@ -174,7 +173,7 @@ class Group:
         return [number for number in sorted(self.names) if number != self.me and number not in self.gone]
 
 
-def each_at_once(work: Callable[[int], T], numbers: list[int]) -> dict[int, T | Exception]:
+def each_at_once[T](work: Callable[[int], T], numbers: list[int]) -> dict[int, T | Exception]:
     """Do it for several instances at the same time, since one that does not answer takes its time to say so."""
 
     def attempt(number: int) -> T | Exception:

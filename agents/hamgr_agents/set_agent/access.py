@@ -200,7 +200,7 @@ class SetAccess(MariaDbAgent):
         """Return an empty string for an unusable template, which the start reports. Raises KubeError."""
         try:
             return data_claim(self._template(ctx)["spec"], ctx.text("container"))
-        except (TemplateError, NotFound):
+        except TemplateError, NotFound:
             return ""
 
     def _read_marks(self, ctx: ActionContext, number: int) -> tuple[str, Marks]:
@@ -236,7 +236,7 @@ class SetAccess(MariaDbAgent):
         try:
             with Session(self.login(ctx, pod)) as session:
                 tables = list_fragile_tables(session)
-        except (pymysql.MySQLError, OSError):  # too many to list in time
+        except pymysql.MySQLError, OSError:  # too many to list in time
             return Damage("tables that are not crash-safe", is_certain=False)
         return Damage(format_tables(tables) if tables else "", is_certain=False)
 
@@ -256,7 +256,7 @@ class SetAccess(MariaDbAgent):
             claim = data_claim(pod["spec"], ctx.text("container"))
             try:
                 return volume_behind(ctx, ctx.text("namespace"), claim).unique_name
-            except (NotFound, UnusableVolume):
+            except NotFound, UnusableVolume:
                 return ""
         return ""
 

@@ -101,7 +101,7 @@ class InstanceStart(SetAccess):
         try:
             claim = self._name_own_claim(ctx)
             return claim and volume_behind(ctx, ctx.text("namespace"), claim).unique_name
-        except (NotFound, UnusableVolume):  # what is wrong with that, the start itself tells
+        except NotFound, UnusableVolume:  # what is wrong with that, the start itself tells
             return ""
 
     def _replaced(self, ctx: ActionContext, record: SetRecord) -> str:

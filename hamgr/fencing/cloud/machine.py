@@ -57,7 +57,7 @@ def switch_off(machine: Machine, timeout_s: float) -> MachineReport:
     def send(state: str) -> None:
         try:
             machine.stop()
-        except (Busy, NoAnswer):
+        except Busy, NoAnswer:
             raise
         except CloudError as error:
             if state in _GOING_DOWN and state not in machine.stoppable:

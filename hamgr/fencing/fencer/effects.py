@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from hamgr.fencing.fencer.machine import Act, Effect
 from hamgr.fencing.fencer.observe import OWN_TAINT, OWNER_ANNOTATION, node_seen
@@ -203,7 +203,7 @@ _EFFECTS: Mapping[Effect, Callable[[Kube, Act, Seen], None]] = {
     Effect.UNPARK_BY_FORCE: _unpark,
     Effect.RETRY_DETACH: _retry_detaches,
 }
-_NodePatch: TypeAlias = Callable[[Kube, FenceRecord, Act, NodeSeen], tuple[str, list[dict[str, Any]]]]
+type _NodePatch = Callable[[Kube, FenceRecord, Act, NodeSeen], tuple[str, list[dict[str, Any]]]]
 _NODE_PATCHES: Mapping[Effect, _NodePatch] = {
     Effect.REMOVE_IN_USE: _release,
     Effect.MARK_IN_USE: _mark,

@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import TypeAlias
 
 from hamgr.fencing.fencer.level_table import spec_of
 from hamgr.fencing.fencer.node_ids import compare_node_ids
@@ -114,8 +113,8 @@ class Fail:
     why: Reason
 
 
-Step: TypeAlias = Act | Adopt | Skip | Prove | Note | Advance | Wait | Fail
-Rule: TypeAlias = Callable[[FenceRecord, Seen], Step]
+type Step = Act | Adopt | Skip | Prove | Note | Advance | Wait | Fail
+type Rule = Callable[[FenceRecord, Seen], Step]
 
 
 def next_step(record: FenceRecord, seen: Seen) -> Step:

@@ -322,7 +322,7 @@ class _VolumeFinder:
         told = f"{pattern.namespace}/{pattern.name}"
         try:
             spec = self._kube.get(_WORKLOADS[kind].path(name, pattern.namespace)).get("spec") or {}
-        except (KeyError, NotFound):
+        except KeyError, NotFound:
             if not planned:
                 unknown = f"{pattern.workload}, which defines the volumes, not found"
                 self.obstacles.append(reason("volume-unprovable", volume="of unknown name", pod=told, kind=unknown))

@@ -157,6 +157,6 @@ def render(code: str, data: Mapping[str, Any]) -> str:
     """The sentence for a code; never fails, since records of other versions are rendered too."""
     try:
         return _TEXTS[code].format(**data)
-    except (KeyError, ValueError, IndexError, TypeError):
+    except KeyError, ValueError, IndexError, TypeError:
         told = ", ".join(f"{key}={value}" for key, value in data.items())
         return f"{code} ({told})" if told else code

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import fields, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from hamgr.api.wire import from_value
 from hamgr.cib.typed import checked
@@ -27,8 +27,6 @@ from hamgr.fencing.fencer.records import (
 )
 from hamgr.fencing.fencer.topology import LevelConfig
 
-T = TypeVar("T")
-
 
 def read_record(value: Any) -> FenceRecord:
     """Read what `FenceRecord.to_json` answered; unknown fields are skipped. Raises ValueError when it is no fence
@@ -47,12 +45,12 @@ def read_record(value: Any) -> FenceRecord:
     return record
 
 
-def _known(cls: type[T], value: Mapping[str, Any]) -> dict[str, Any]:
+def _known[T](cls: type[T], value: Mapping[str, Any]) -> dict[str, Any]:
     names = {item.name for item in fields(cls)}  # type: ignore[arg-type]
     return {key: entry for key, entry in value.items() if key in names}
 
 
-def _many(cls: type[T], values: Any) -> tuple[T, ...]:
+def _many[T](cls: type[T], values: Any) -> tuple[T, ...]:
     return tuple(cls(**_known(cls, value)) for value in values or ())
 
 

@@ -10,15 +10,13 @@ import uuid
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from hamgr.api.status import complete
 from hamgr.fencing.fencer.drivers import find_detach_timeout_s
 from hamgr.fencing.fencer.reasons import Reason
 from hamgr.fencing.fencer.topology import LevelConfig, follows_driver
 from hamgr.kube.volumes import Volume
-
-T = TypeVar("T")
 
 
 class Phase(StrEnum):

@@ -118,7 +118,7 @@ class Run:
             seen = self._look()
             step = self._escalate(seen) or self._choose_step(seen)
             self._take(check_handover(self._around.kube, self.record, step, self._around.now()), seen)
-        except (NotOurs, Stopped, Superseded):
+        except NotOurs, Stopped, Superseded:
             raise
         except WorkloadsHindered as error:
             why = next(iter(error.reasons.values()))

@@ -95,6 +95,6 @@ def unfence_by_order(kube: Kube, node: str) -> bool:
             return effects.remove_own_taint(kube, kube.get(NODE.path(node)))
         except NotFound:
             return False
-        except (Conflict, Invalid):  # somebody wrote to the node in between
+        except Conflict, Invalid:  # somebody wrote to the node in between
             continue
     raise Conflict(409, "Conflict", f"updates to node {node} keep conflicting, so its taint could not be removed")

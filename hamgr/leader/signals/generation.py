@@ -131,5 +131,5 @@ def _parse(annotations: Mapping[str, str]) -> Generation:
         if value.get("overrides") is not None:
             Overrides.from_json(value["overrides"])
         return Generation(read_number(value["number"]), value.get("overrides"))
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         return Generation()

@@ -88,7 +88,7 @@ class LeaderLease:
                 made: dict[str, Any] = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
                 metadata = {"name": self._cluster, "namespace": self._namespace, **about}
                 kube.post(LEASE.collection(self._namespace), {**made, "metadata": metadata, "spec": spec})
-        except (Barred, Unavailable):
+        except Barred, Unavailable:
             return _SOON_S
         except KubeError as error:
             if not self._complained:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from functools import partial, reduce
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 
@@ -57,8 +57,6 @@ from hamgr.resources.runnable import find_misused_units
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.threads.apart import Submit
-
-T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -203,7 +201,7 @@ class Reporter:
         if writing is not None and self._making is None:
             writing.result()
 
-    def _timed(self, step: Callable[[], T]) -> T:
+    def _timed[T](self, step: Callable[[], T]) -> T:
         """A step of making a document, in whatever thread; it costs also when it fails."""
         began = time.thread_time()
         try:

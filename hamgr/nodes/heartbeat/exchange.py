@@ -155,9 +155,9 @@ def ask(address: str, key: bytes, hearing: Hearing, timeout_s: float, clock: Cal
             while chunk := connection.recv(_PACKET):
                 packet += chunk
                 connection.settimeout(max(0.01, deadline - time.monotonic()))
-    except (ConnectionRefusedError, ConnectionResetError):
+    except ConnectionRefusedError, ConnectionResetError:
         return Heard.REFUSAL
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Heard.SILENCE
     with suppress(ValueError):
         hearing.note(unseal(packet, key), clock(), began)

@@ -77,7 +77,7 @@ class PodReplacement(Chore):
             path, grace_s = POD.path(name_of(pod), namespace_of(pod)), 0 if self.uses_force else max(grace_of(pod), 1)
             try:
                 kube.delete(path, uid=uid_of(pod), grace=grace_s, resource_version=revision_of(pod))
-            except (NotFound, Conflict):
+            except NotFound, Conflict:
                 continue
             except KubeError as error:
                 errors[uid_of(pod)] = error.message

@@ -87,7 +87,7 @@ class DiskFreeing:
                 }
                 try:
                     self._kube.patch_merge(PVC.path(name_of(claim), namespace_of(claim)), {"metadata": metadata})
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     return f"claim {name_of(claim)} to settle"
         return ""
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple, Protocol
 
-from hamgr.api.requests import A, Diagnosis, Request, Switchover
+from hamgr.api.requests import Diagnosis, Request, Switchover
 from hamgr.api.status import StatusDoc
 from hamgr.clusterfile.load import ClusterFile
 
@@ -52,7 +52,7 @@ class Leader(Protocol):
     def find_holder(self, namespace: str, names: Collection[str]) -> str:
         """Return "RESOURCE on NODE" if one is on record as active with one of these claims or workloads."""
 
-    def ask(self, request: Request[A]) -> A: ...
+    def ask[A](self, request: Request[A]) -> A: ...
 
     def diagnose(self, text: str = "") -> Diagnosis:
         """Run the doctor's checks on a cluster file, or on the applied one."""

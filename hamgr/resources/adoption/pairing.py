@@ -125,7 +125,7 @@ class Pairing:
             survivor = {None: None, 0: 0, 1: 1}[found.get("survivor")]
             failover = {None: None, "disk": "disk", "replica": "replica"}[found.get("failover")]
             return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept, survivor, failover)
-        except (ValueError, TypeError, KeyError):
+        except ValueError, TypeError, KeyError:
             raise AdoptionError(f"the annotation {ANNOTATION_PAIR} of {workload} is damaged: {text[:80]}") from None
 
     @property

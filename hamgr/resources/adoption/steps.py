@@ -94,7 +94,7 @@ def run_phases(phases: Iterable[Phase], handover: Handover, leader: Leader | Non
                 handover.report(phase.title)
             for step in phase.steps:
                 _run_step(step, handover, leader)
-        except (Exception, KeyboardInterrupt):
+        except Exception, KeyboardInterrupt:
             if phase.undo is not None:
                 phase.undo()
             raise

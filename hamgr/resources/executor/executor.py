@@ -22,7 +22,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import structlog
 
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
     from hamgr.kube.host import HostView
     from hamgr.kube.volumes import Volume
 
-S = TypeVar("S")
 
 ENDS_MONITORS = frozenset({"stop", "promote", "demote", "migrate_to", "migrate_from"})
 _DEBOUNCE_S = 0.05
@@ -753,7 +752,7 @@ class Executor:
             return True
 
 
-def _told(question: str, ask: Callable[[str, S], bool | None]) -> Callable[[str, S], bool | None]:
+def _told[S](question: str, ask: Callable[[str, S], bool | None]) -> Callable[[str, S], bool | None]:
     """A question to a node's hamgrd, told with its answer to who traces the action."""
 
     def asked(node: str, subject: S) -> bool | None:

@@ -45,7 +45,7 @@ def _way(section: Any, steps: list[int | str]) -> list[Any]:
     for step in steps:
         try:
             way.append(way[-1][step])
-        except (KeyError, IndexError, TypeError):
+        except KeyError, IndexError, TypeError:
             return []
     return way
 

@@ -11,7 +11,7 @@ import json
 import zlib
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from hamgr.cib import directives, model, transition
 from hamgr.cib.typed import checked
@@ -22,8 +22,6 @@ from hamgr.clusterfile import agents
 from hamgr.nesting import load_json
 from hamgr.nodes.node_index import NodeFacts
 from hamgr.resources.planner import facts, snapshot
-
-T = TypeVar("T")
 
 TYPE = "$type"
 _MAX_UNPACKED = 64 * 2**20
@@ -62,7 +60,7 @@ def encode(value: Any) -> Any:
     return {TYPE: _name_class(type(value)), **encode(given)}
 
 
-def decode(document: Any, expected: type[T]) -> T:
+def decode[T](document: Any, expected: type[T]) -> T:
     """Read the result of `encode`. Unknown fields are skipped, whatever classes they hold. Raises ValueError."""
     try:
         value = _decode(document)
@@ -97,7 +95,7 @@ def pack(value: Any) -> str:
     return base64.b64encode(zlib.compress(json.dumps(encode(value)).encode())).decode()
 
 
-def unpack(text: str, expected: type[T]) -> T:
+def unpack[T](text: str, expected: type[T]) -> T:
     """Read the result of `pack`. Raises ValueError."""
     try:
         return decode(load_json(zlib.decompressobj().decompress(base64.b64decode(text), _MAX_UNPACKED)), expected)

@@ -18,7 +18,7 @@ from concurrent.futures import Future
 from datetime import datetime
 from functools import partial
 from math import inf
-from typing import Any, TypeAlias
+from typing import Any
 
 import structlog
 
@@ -94,8 +94,8 @@ _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
 
-_Question: TypeAlias = tuple[str, bool, frozenset[str]]  # the arguments of `Parking._without`
-_Answer: TypeAlias = Future[dict[str, GraphAction] | None]
+type _Question = tuple[str, bool, frozenset[str]]  # the arguments of `Parking._without`
+type _Answer = Future[dict[str, GraphAction] | None]
 
 log = structlog.get_logger(__name__)
 

@@ -55,7 +55,7 @@ def _read(key: bytes, token: str) -> Obj | None:
         return None
     try:
         claims: Obj = json.loads(base64.urlsafe_b64decode(parts[1] + "=" * (-len(parts[1]) % 4)))
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return claims
 

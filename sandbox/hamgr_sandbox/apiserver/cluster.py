@@ -117,7 +117,7 @@ def _secret_causes(secret: Obj) -> list[Cause]:
     for key, value in (secret.get("data") or {}).items():
         try:
             base64.b64decode(value, validate=True)
-        except (binascii.Error, ValueError, TypeError):
+        except binascii.Error, ValueError, TypeError:
             causes.append(invalid(f"data[{key}]", validation.quoted(value), "illegal base64 data"))
     return causes
 

@@ -122,7 +122,7 @@ class ApiServer:
             response: web.StreamResponse = await handler(request)
         except ApiFailure as failure:
             return failure_answer(failure)
-        except (web.HTTPException, asyncio.CancelledError, ConnectionError):
+        except web.HTTPException, asyncio.CancelledError, ConnectionError:
             raise
         except Exception:  # noqa: BLE001 (the server outlives any one request)
             _log.exception("request failed: %s %s", request.method, request.path_qs)

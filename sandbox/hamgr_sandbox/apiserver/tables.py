@@ -38,7 +38,7 @@ def table(kind: Kind, objects: list[Obj], metadata: Obj, version: str, include: 
 def _cell(column: Column, obj: Obj) -> Any:
     try:
         return column.cell(obj)
-    except (AttributeError, IndexError, KeyError, TypeError, ValueError):
+    except AttributeError, IndexError, KeyError, TypeError, ValueError:
         return UNKNOWN  # one odd object must not hide all others
 
 

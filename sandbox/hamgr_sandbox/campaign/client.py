@@ -8,7 +8,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
-from typing import TypeAlias
 
 import pymysql
 
@@ -19,9 +18,9 @@ _TIMEOUT_S = 1.0
 _COMMIT_S = 3.0  # a commit waits for a replica, or until hamgr has the master go on alone
 _PACE_S = 0.05
 
-Write: TypeAlias = Callable[[str, str], int]
+type Write = Callable[[str, str], int]
 """(key, value) -> the number under which it is safe now. Raises OSError; then nobody knows whether it was written."""
-Connect: TypeAlias = Callable[[], AbstractContextManager[Write]]
+type Connect = Callable[[], AbstractContextManager[Write]]
 """A session with the application. Raises OSError while there is none to be had."""
 
 

@@ -24,7 +24,7 @@ def _count(home: Path, request: str) -> None:
             left = int(countdown.read()) - 1
             countdown.seek(0)
             countdown.write(f"{left:<9}")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
     if left == 0:
         (home / FROZEN).write_text(request)

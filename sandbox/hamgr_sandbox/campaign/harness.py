@@ -300,7 +300,7 @@ class Harness:
                 known = self._daemons[node] = ProcessId.of(host.service(HAMGRD))
             process = Path(f"/proc/{known.pid}/status").read_text()
             entry = self.store.get(f"members/{node}")
-        except (StoreError, SandboxError, OSError):
+        except StoreError, SandboxError, OSError:
             return False
         if entry is None:
             return False
@@ -341,7 +341,7 @@ class Harness:
         """Whether a fence that began after that revision of etcd has not ended; False also when etcd is silent."""
         try:
             records = self.past.read("fences/", since=since, timeout_s=_GLANCE_S)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return any(kept.value["outcome"] == Outcome.PENDING for kept in records)
 
@@ -358,7 +358,7 @@ class Harness:
         """Whether it is on record that a set's master may acknowledge alone; False also when etcd is silent."""
         try:
             return any(kept.value["alone"] for kept in self.past.read("state/sets/", timeout_s=_GLANCE_S))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
 
     def ask(self, request: Request[Any], timeout_s: float = _REQUEST_TIMEOUT_S) -> None:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import yaml
 
@@ -33,8 +33,6 @@ from hamgr_sandbox.node_files import NODE_DIR
 PAIR = Options(nodes=2, classic=True)
 _VIRTUAL_IP_OFFSET = 49
 _COMMAND_TIMEOUT_S = 180
-
-T = TypeVar("T")
 
 
 class LocalCluster:
@@ -125,7 +123,7 @@ class LocalCluster:
         """Return the nodes whose kernel has the virtual IP."""
         return [node for node in self.nodes if f"-- {self.virtual_ip}\n" in self.read_proc(node, "net/fib_trie")]
 
-    def wait(self, look: Callable[[], T], what: str, timeout_s: float = 60.0) -> T:
+    def wait[T](self, look: Callable[[], T], what: str, timeout_s: float = 60.0) -> T:
         """Return the first true result of `look`."""
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:

@@ -231,7 +231,7 @@ class AttachDetach:
                     raise
             else:
                 await self._poll(lambda: self._is_detached(volume, node))
-        except (OperationFailed, ApiError):
+        except OperationFailed, ApiError:
             self._uncertain(place, volume)
             raise
         self.actual.pop(place, None)

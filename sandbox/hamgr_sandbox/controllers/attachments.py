@@ -9,12 +9,11 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from hamgr_sandbox.client import Key, Object, key_of
 from hamgr_sandbox.controllers import objects
 
-Place: TypeAlias = tuple[str, str]  # (unique volume name, node)
+type Place = tuple[str, str]  # (unique volume name, node)
 
 _SINGLE_NODE_MODES = {"ReadWriteOnce", "ReadWriteOncePod"}
 _ATTACH_ERROR = "Multi-Attach error for volume"
@@ -108,7 +107,7 @@ class RefuseMultiAttach:
     messages: tuple[tuple[Key, str], ...]
 
 
-Operation: TypeAlias = Attach | Detach | StartWaiting | StopWaiting | RefuseMultiAttach
+type Operation = Attach | Detach | StartWaiting | StopWaiting | RefuseMultiAttach
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 from hamgr_sandbox.client import ApiError, Key, Object, key_of
 from hamgr_sandbox.controllers import objects
@@ -15,7 +15,7 @@ MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 SERVICE_NAME = "kubernetes.io/service-name"
 MANAGER = "endpointslice-controller.k8s.io"
 
-Ports: TypeAlias = tuple[tuple[str, str, int], ...]  # (name, protocol, port)
+type Ports = tuple[tuple[str, str, int], ...]  # (name, protocol, port)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from hamgr_sandbox.client import ApiError, Object, OnEvent, key_of
 from hamgr_sandbox.controllers import objects
@@ -21,7 +21,7 @@ KINDS = (
     "ConfigMap", "Lease", "Node",
 )  # fmt: skip
 
-Named: TypeAlias = tuple[str, str, str]  # kind, namespace, name
+type Named = tuple[str, str, str]  # kind, namespace, name
 
 
 @dataclass(frozen=True, slots=True)

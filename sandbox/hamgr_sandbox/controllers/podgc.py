@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from hamgr_sandbox.client import ApiError, Key, Object
 from hamgr_sandbox.controllers import objects
@@ -15,7 +15,7 @@ from hamgr_sandbox.controllers.tainteviction import mark_disrupted
 
 log = logging.getLogger(__name__)
 
-Cause: TypeAlias = Literal["out of service", "orphaned", "never scheduled"]
+type Cause = Literal["out of service", "orphaned", "never scheduled"]
 
 
 @dataclass(frozen=True, slots=True)

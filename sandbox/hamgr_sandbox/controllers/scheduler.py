@@ -117,7 +117,7 @@ class Scheduler:
         self._assumed[uid] = node
         try:
             await self._cluster.client.post(path(pod, "binding"), binding)
-        except (ApiError, asyncio.CancelledError):
+        except ApiError, asyncio.CancelledError:
             self._assumed.pop(uid, None)
             raise
         self._refused.pop((namespace, name), None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 from hamgr_sandbox.client import ApiError, Key, Object, key_of
 from hamgr_sandbox.controllers import objects
@@ -28,7 +28,7 @@ class DeletePod:
     pod: Object
 
 
-Step: TypeAlias = CreatePod | DeletePod
+type Step = CreatePod | DeletePod
 
 
 def revision(stateful_set: Object) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from hamgr_sandbox.client import Key, Object, key_of
 from hamgr_sandbox.controllers import objects
@@ -46,7 +45,7 @@ class Wait:
     message: str
 
 
-Answer: TypeAlias = Bind | Provision | Wait
+type Answer = Bind | Provision | Wait
 
 
 def decide(claim: Object, volumes: Iterable[Object], classes: Mapping[Key, Object]) -> Answer:

@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Hashable
-from typing import Generic, TypeVar
 
 from hamgr.backoff import doubled
 from hamgr_sandbox.client import ApiError
 
 log = logging.getLogger(__name__)
-K = TypeVar("K", bound=Hashable)
 
 _FIRST_RETRY_S, _LAST_RETRY_S = 0.005, 30.0
 
 
-class WorkQueue(Generic[K]):
+class WorkQueue[K: Hashable]:
     """Keys wait here in order of arrival; a key that is added while it waits is kept once.
 
     ``reconcile(key)`` is called by ``run`` for one key after the other. When it raises, the key comes back after 5 ms,

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 import pymysql
@@ -31,8 +31,6 @@ from hamgr_sandbox.observe import look
 
 NAMESPACE = "default"
 _LOOK_S = 0.05
-
-T = TypeVar("T")
 
 
 class NotInTime(Exception):
@@ -281,7 +279,7 @@ class DemoCluster:
     def _answers(self) -> bool:
         try:
             return self.query("SELECT 1") == [(1,)]
-        except (pymysql.MySQLError, OSError, EOFError, ApiError):
+        except pymysql.MySQLError, OSError, EOFError, ApiError:
             return False
 
     # --- waiting -----------------------------------------------------------------------------------------------------

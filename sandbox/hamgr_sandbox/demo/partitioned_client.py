@@ -39,7 +39,7 @@ def main() -> int:
                 cursor.execute(f"INSERT INTO {Writer.TABLE} (number, server) VALUES (%s, 'inside')", (number,))
             connection.commit()
             print(number, time.monotonic(), flush=True)
-        except (pymysql.MySQLError, OSError, EOFError):
+        except pymysql.MySQLError, OSError, EOFError:
             connection = None
         number += 1
         time.sleep(_PAUSE_S)

@@ -169,5 +169,5 @@ class Clients:
 def _close(connection: pymysql.Connection[pymysql.cursors.Cursor]) -> None:
     try:
         connection.close()
-    except (pymysql.MySQLError, OSError):
+    except pymysql.MySQLError, OSError:
         pass

@@ -165,7 +165,7 @@ class Runtime:
         try:
             for request in connection.requests():
                 self._answer(connection, request)
-        except (ConnectionError, ValueError):
+        except ConnectionError, ValueError:
             self._selector.unregister(connection.sock)
             self._connections.discard(connection)
             connection.sock.close()

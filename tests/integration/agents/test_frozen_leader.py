@@ -94,7 +94,7 @@ def take_over(kube: Kube, cache: Cache) -> None:
 def run(agent: Agent, task: str, ctx: ActionContext) -> None:
     try:
         agent.perform(task, ctx)
-    except (ActionTimeout, KubeError):
+    except ActionTimeout, KubeError:
         pass  # nobody listens any more
 
 

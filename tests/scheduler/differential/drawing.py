@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from hypothesis import strategies as st
-
-T = TypeVar("T")
 
 
 class Dice:
@@ -23,10 +21,10 @@ class Dice:
     def chance(self, percent: int) -> bool:
         return self.number(0, 99) >= 100 - percent
 
-    def pick(self, options: Sequence[T]) -> T:
+    def pick[T](self, options: Sequence[T]) -> T:
         return options[self.number(0, len(options) - 1)]
 
-    def weighted(self, options: Sequence[tuple[int, T]]) -> T:
+    def weighted[T](self, options: Sequence[tuple[int, T]]) -> T:
         """One of (weight, option)."""
         at = self.number(0, sum(weight for weight, _ in options) - 1)
         for weight, option in options:
@@ -35,7 +33,7 @@ class Dice:
             at -= weight
         raise AssertionError("the weights were summed up wrongly")
 
-    def some(self, options: Sequence[T], low: int, high: int) -> list[T]:
+    def some[T](self, options: Sequence[T], low: int, high: int) -> list[T]:
         """Between low and high different options (fewer when there are not so many), in drawn order."""
         left = list(options)
         return [left.pop(self.number(0, len(left) - 1)) for _ in range(min(self.number(low, high), len(left)))]

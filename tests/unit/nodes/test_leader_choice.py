@@ -25,5 +25,5 @@ def pod(node: str, what: str) -> Obj:
 )
 def test_a_node_without_instances_comes_first_and_that_of_a_master_last(running: str, may_lead: list[str]) -> None:
     nodes = ["n1", "n2", "n3"]
-    pods = list(map(pod, nodes, running.split()))
+    pods = list(map(pod, nodes, running.split(), strict=False))
     assert [node for node in nodes if not has_freer(node, set(nodes) - {node}, pods)] == may_lead

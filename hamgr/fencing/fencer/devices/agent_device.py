@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Callable, Collection, Mapping
-from typing import TypeAlias
 
 from hamgr.cib.fence_parameters import PARAMETER_NAME, is_secret
 from hamgr.fencing.fencer.devices.device import DeviceError
@@ -27,7 +26,7 @@ from hamgr.fencing.fencer.topology import DeviceConfig
 from hamgr.program import always, call_program
 
 STATUS_OFF = 2
-ReadMore: TypeAlias = Callable[[str], Mapping[str, str]]
+type ReadMore = Callable[[str], Mapping[str, str]]
 _TOLD = 300
 
 

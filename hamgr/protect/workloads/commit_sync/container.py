@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Iterator, Mapping
-from typing import TypeAlias
 
 from hamgr.kube.expansion import resolve_references
 from hamgr.kube.objects import Obj, listed_in
 
-ReadConfigMap: TypeAlias = Callable[[str], Mapping[str, str]]
+type ReadConfigMap = Callable[[str], Mapping[str, str]]
 """Returns the data of the ConfigMap with that name; empty if it is missing or unreadable."""
 
 LONGEST_VALUE = 1 << 17  # Linux starts no program with a longer argument or variable

@@ -8,11 +8,9 @@ from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
-    from typing import TypeAlias
-
     # What an ordering is about: all of a resource's actions with an operation key, or one action. What is left out
     # (None, "") follows from the action.
-    Side: TypeAlias = tuple[Resource | None, str, Action | None]
+    type Side = tuple[Resource | None, str, Action | None]
 
 INVERSE_TASK = {
     "start": "stop",

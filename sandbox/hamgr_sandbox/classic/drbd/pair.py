@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
-from typing import TypeVar
 
 import pymysql
 
@@ -37,8 +36,6 @@ ETCD_PORT = 2379
 _ETCD = f"http://{HOST_ADDRESS}:{ETCD_PORT}"
 _VIRTUAL_IP = "192.0.2.50"
 _WAIT_S = 600
-
-T = TypeVar("T")
 
 
 @contextmanager
@@ -126,7 +123,7 @@ class DrbdPair:
         self.await_rows(primary)
         return primary, next(guest for guest in self.guests if guest is not primary)
 
-    def wait(self, look: Callable[[], T], what: str) -> T:
+    def wait[T](self, look: Callable[[], T], what: str) -> T:
         """Return the first true result of `look`. Meanwhile, check in both kernels that at most one is primary."""
         deadline = time.monotonic() + _WAIT_S
         while time.monotonic() < deadline:
