@@ -12,7 +12,7 @@ LAST_TIME = 2**35  # no date can be written for a later one
 
 
 class Bounds(NamedTuple):
-    """Times are seconds since the epoch. until: None while it lasts. is_upper_bound: "at most", or else "or more"."""
+    """Times are seconds since the epoch. until: None while it lasts. is_upper_bound: "at most", or else "at least"."""
 
     since: float
     since_by: str

@@ -29,5 +29,5 @@ def describe_up(workload: str, node: str, bounds: Bounds | None, failed_over_fro
 
 
 def round_bound(seconds: float, *, is_upper: bool) -> int:
-    """Round to whole seconds in the direction in which "at most" or "or more" stays true."""
+    """Round to whole seconds in the direction in which "at most" or "at least" stays true."""
     return ceil(seconds) if is_upper else floor(seconds)

@@ -30,14 +30,14 @@ def describe_wait_for_node(node: NodeStatus, fences: Sequence[FenceStatus]) -> s
     """The same for a cluster that only protects workloads."""
     name, waiting = node.name, "its protected pods cannot start elsewhere"
     if _is_proved(name, fences):
-        return f"node {name} is out of service and its disks are being released: {waiting} yet"
+        return f"node {name} is fenced and its disks are being released: {waiting} yet"
     if not _has_failed(name, fences):
         if any(fence.target == name and fence.outcome == "pending" for fence in fences):
-            return f"hamgr is taking node {name} out of service, so that its protected pods can start elsewhere. Wait"
-        return f"hamgr has not begun to take node {name} out of service: {waiting} until it has done so"
+            return f"hamgr is fencing node {name}, so that its protected pods can start elsewhere. Wait"
+        return f"hamgr has not begun to fence node {name}: {waiting} until it has done so"
     remedy = f"To go on, make sure that {name} is off, then run `hamgr fence --confirm {name}`"
     remedy = f"`hamgr fence history {name}` says what fails" if node.online else remedy
-    return f"node {name} could not be taken out of service so far: {waiting} until then. hamgr keeps trying. {remedy}"
+    return f"node {name} could not be fenced so far: {waiting} until then. hamgr keeps trying. {remedy}"
 
 
 def only_on(node: str, resources: Sequence[ResourceStatus]) -> str:

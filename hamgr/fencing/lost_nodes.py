@@ -69,7 +69,7 @@ class LostNodes:
         self._held_fences.keep(self.due)
         for node, why in self.due.items():
             if node not in before:
-                self._recorder.emit(FENCE_DECIDED, f"Take {node} out of service: {why}", node=node)
+                self._recorder.emit(FENCE_DECIDED, f"Fence {node}: {why}", node=node)
 
     def _explain_fence(self, node: str) -> Reason | None:
         state, options = self._cluster_state.membership(node), self._cluster.options()

@@ -126,7 +126,7 @@ def _is_upper_bound(own: Sequence[Event], up: Event, since: float, recovered_wai
 
 
 def _find_certain_start(down: Event, loss: Event, waits: Iterable[Event]) -> tuple[float, str]:
-    """Return the start of an outage that lasted "or more". Without heartbeats, a node's last sign is long before."""
+    """Return the start of an outage that lasted "at least". Without heartbeats, a node's last sign is long before."""
     since, by, _ = _find_start(down, loss)
     silent_at = min([seconds(loss.at), *(at for each in waits if (at := seconds(each.at)) > since)])
     if silent_at - since <= NOTICE_S:

@@ -89,9 +89,9 @@ def _make_pod_cell(workload: WorkloadStatus, node: str) -> Cell:
 
 def _state(node: NodeStatus, has_only_workloads: bool) -> tuple[str, str]:
     if node.unclean:
-        return "unclean", "lost, not out of service yet" if has_only_workloads else "lost, not fenced yet"
+        return "unclean", "lost, not fenced yet"
     if not node.online and node.fenced_by and has_only_workloads:
-        return "offline", "out of service"
+        return "offline", "fenced"
     if not node.online:
         return "offline", f"fenced by level {node.fenced_by}" if node.fenced_by else "offline"
     if node.standby or node.standby_onfail:

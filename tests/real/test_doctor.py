@@ -135,7 +135,7 @@ def check_one_warning_after_crash(cluster):
 
     cluster.until(has_failed_over)
     (warning,) = cluster.paste("hamgr status").partition("Warnings:\n")[2].partition("\n\n")[0].splitlines()
-    assert all(part in warning for part in (f"node {node} is out of service", SHOP, LATE))
+    assert all(part in warning for part in (f"node {node} is fenced", SHOP, LATE))
     assert "second node" not in cluster.paste("hamgr doctor", 1)
 
 

@@ -203,7 +203,7 @@ def test_a_crash_of_both_workloads_and_the_only_attacher_loses_no_row_and_is_rep
     assert f"node {node} stopped responding" in report.splitlines()[0]
     assert all(re.search(rf"{name} was down for at (most|least) \d+ s", report) for name in (DATABASE, APPLICATION))
     assert "No acknowledged write can have been lost" in report
-    assert f"node {node} is out of service" in reader.run(DAILY, "hamgr status", is_sample=False)
+    assert f"node {node} is fenced" in reader.run(DAILY, "hamgr status", is_sample=False)
     cluster.sandbox.start(node)
     cluster.await_whole(2)
 

@@ -53,7 +53,7 @@ def check_recovery(stage, databases, twin=None, within_s=RECOVERY_S):
     for each in databases:
         stage.until(lambda each=each: any(one.until for one in stage.list_outages(each)[-1:]), "its outage ends", 30)
         gap, outage = gaps[each], stage.list_outages(each)[-1]
-        stage.report(f"{each.name}: the incident says {outage.took_s} s {'at most' if outage.served else 'or more'}")
+        stage.report(f"{each.name}: the incident says {'at most' if outage.served else 'at least'} {outage.took_s} s")
         assert gap.took_s < within_s
         assert each.list_lost_keys() == set()
         assert gap.began < seconds(outage.until)

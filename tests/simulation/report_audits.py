@@ -91,7 +91,7 @@ class Reports:
             served_s = self._measure_served_s(span) - self._measure_blind_s(span)
             served_s += max(self._began - span.began, 0.0)  # it had served before its client began
             if served_s > (_OLDEST_SIGN_S if is_upper_bound else _NOTICE_S):
-                said = f"{self._format(span)} '{'at most' if is_upper_bound else 'or more'}'"
+                said = f"{self._format(span)} '{'at most' if is_upper_bound else 'at least'}'"
                 yield f"{OVERSTATED}: {self._name} served for {served_s:.1f} s from {said}"
 
     def _audit_downtime(self, downtime, spans):
@@ -113,7 +113,7 @@ class Reports:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
 
     def _audit_said_down(self, downtime, spans):
-        """Even an "or more" must cover the time in which the workload was down and the status said so."""
+        """Even an "at least" must cover the time in which the workload was down and the status said so."""
         said_s = 0.0
         missing_s = 0.0
         for said in self._list_said_down():

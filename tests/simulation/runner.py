@@ -157,7 +157,7 @@ def _format_timeline(cluster, play, began):
     for incident in read_incidents(cluster.read_published()):
         lines.append(f"incident: {incident.cause}. {incident.data}")
         for each in incident.outages:
-            bound = "at most" if each.served else "or more"
+            bound = "at most" if each.served else "at least"
             lines.append(f"    {each.resource}: {each.took_s} s {bound}, since {each.since_by}")
     return "\n".join((*lines, *play.summary, f"costs: {play.measure_costs()}"))
 

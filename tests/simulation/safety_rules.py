@@ -364,7 +364,7 @@ _PROMISES = {
         test="unit/protect/test_ledgers.py::test_the_order_of_an_end_and_the_next_start_decides_the_verdict",
     ),
     "seen-down": _rule(
-        'An "or more" covers the time in which the workload was seen down.',
+        'An "at least" covers the time in which the workload was seen down.',
         ("protect/reports/spans", "if has_start_bound and", "if False and"),
         ("protect/reports/spans", "certain.by, down_until)", "certain.by, certain.since + 2)"),
         scenario="found/node-returns-after-a-held-failover",

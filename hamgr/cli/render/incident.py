@@ -230,7 +230,7 @@ def _format_sum(total: Sum, *, is_short: bool) -> tuple[str, str]:
     took_s = round_bound(total.took_s, is_upper=total.has_upper_bounds) if is_short else total.took_s
     if total.has_upper_bounds and total.has_lower_bounds:
         return str(total.outages), f"about {span(took_s)}"
-    return str(total.outages), f"{span(took_s)} {'at most' if total.has_upper_bounds else 'or more'}"
+    return str(total.outages), f"{'at most' if total.has_upper_bounds else 'at least'} {span(took_s)}"
 
 
 def name_workloads(incident: Incident, doc: StatusDoc) -> Incident:
@@ -300,8 +300,8 @@ def told_outage(outage: Outage, zone: tzinfo | None = None) -> str:
         return f"{outage.resource} was stopped on purpose: since {since}"
     if outage.took_s is None:
         return f"{outage.resource} is DOWN since {since}"
-    bound = "at most" if outage.served else "or more"
-    return f"{outage.resource}: {span(outage.took_s)} {bound} (from {since}, to {time_of_day(outage.until, zone)})"
+    bound = "at most" if outage.served else "at least"
+    return f"{outage.resource}: {bound} {span(outage.took_s)} (from {since}, to {time_of_day(outage.until, zone)})"
 
 
 def shortened(text: str, longest: int = _LONGEST) -> str:

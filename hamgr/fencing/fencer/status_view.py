@@ -75,9 +75,9 @@ def describe_end(fence: FenceStatus) -> str:
 def describe_end_for_workloads(fence: FenceStatus) -> str:
     """The same for someone who only protects workloads."""
     is_node = "/" not in fence.target
-    what = f"take node {fence.target} out of service" if is_node else f"stop the writes of {fence.target}"
+    what = f"fence node {fence.target}" if is_node else f"stop the writes of {fence.target}"
     if fence.outcome == Outcome.SUCCEEDED:
-        done = f"took node {fence.target} out of service" if is_node else f"stopped the writes of {fence.target}"
+        done = f"fenced node {fence.target}" if is_node else f"stopped the writes of {fence.target}"
         text = f"hamgr {done} in {fence.took_s:.1f} s. The proof: {_join_results(fence)}"
         return text + (f"; {some_of(list(fence.skipped))} may still write there" if fence.skipped else "")
     if fence.outcome == Outcome.SUPERSEDED:

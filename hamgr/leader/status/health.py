@@ -93,7 +93,7 @@ def _unwatched_services(doc: StatusDoc, node: str) -> str:
 def _offline(node: NodeStatus, doc: StatusDoc) -> str:
     if node.fenced_at or node.fenced_by or node.away:
         unfenced = doc.describe_unfenced(node.name)
-        state = "out of service" if doc.has_only_workloads else "offline, fenced"
+        state = "fenced" if doc.has_only_workloads else "offline, fenced"
         return f"node {node.name} is {state}{unfenced}{': ' if node.away else ''}{node.away}"
     return f"node {node.name} is offline: check the machine, its kubelet and its hamgrd"
 
@@ -107,10 +107,9 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding | Lasting]:
             yield _being_fenced(target, doc)
     for target in dict.fromkeys(fence.target for fence in failing(doc.fencing)):
         if target not in unclean and _is_in_cluster(target, doc):
-            attempt = f"attempt to take {target} out of service" if doc.has_only_workloads else f"fence of {target}"
             yield Finding(
                 "fence-failed",
-                f"the last {attempt} has failed, though nothing waits for it now: `hamgr fence history "
+                f"the last fence of {target} has failed, though nothing waits for it now: `hamgr fence history "
                 f"{target}` shows the cause, which may recur; `hamgr cleanup` clears this warning",
                 node=_node_of(target),
             )
@@ -121,8 +120,7 @@ def _being_fenced(target: str, doc: StatusDoc) -> Finding | Lasting:
     node = _node_of(target)
     there = only_on(node, doc.resources)
     what = f"{there} can be started again" if there else "what ran there is restarted"
-    doing = "taken out of service" if doc.has_only_workloads else "fenced"
-    text = f"{target} is being {doing}: {what} once that has ended; `hamgr fence history {target}` shows the progress"
+    text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` shows the progress"
     found = Finding("fencing", text, node=node)
     if not node:
         return Lasting(replace(found, severity=CRITICAL), _POD_FENCE_S, until_then=found)

@@ -161,7 +161,7 @@ class DisklessPods:
         return reason("node-maintenance", node=node) if self._cluster.in_maintenance(node) else None
 
     def _explain_guard(self, node: str) -> str:
-        return str(self._fences.refusal(node) or f"hamgr has not begun to take node {node} out of service")
+        return str(self._fences.refusal(node) or f"hamgr has not begun to fence node {node}")
 
     def choose_step(self, workload: Workload) -> Step:
         """Return what a workload that is down waits for."""

@@ -20,7 +20,7 @@ from enum import StrEnum
 
 from hamgr.api.bounds import LAST_TIME, Bounds
 
-_USEFUL_S = 15.0  # with more unseen time at its end, "or more" comes closer to the truth than "at most"
+_USEFUL_S = 15.0  # with more unseen time at its end, "at least" comes closer to the truth than "at most"
 _MOST_SPANS = 12
 
 

@@ -274,7 +274,7 @@ class Scheduling:
             text = describe(line)
             if line.task and self._protects_workloads() and not powers_off(self._fences.config, line.node):
                 is_lost = self._cluster_state.membership(line.node) is MembershipState.LOST
-                text = f"Take {line.node} out of service: {'it fell silent' if is_lost else line.reason}"
+                text = f"Fence {line.node}: {'it fell silent' if is_lost else line.reason}"
             self._recorder.emit("decision", text, resource=line.resource, node=line.node or line.dest, **told)
         self._running.note_begun(walked)
         return self._run(number, walked, plan.transition, why)

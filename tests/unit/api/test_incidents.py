@@ -182,7 +182,7 @@ def test_a_container_died():
     assert "the old instance had stopped before the next one started" in one.data
 
 
-@pytest.mark.parametrize(("known", "told"), [({"before_at": NOON + 4}, "3.5 s at most"), ({}, "2.5 s or more")])
+@pytest.mark.parametrize(("known", "told"), [({"before_at": NOON + 4}, "at most 3.5 s"), ({}, "at least 2.5 s")])
 def test_what_was_found_down_by_its_first_monitor_may_have_been_so_for_long(known, told):
     log = Log()
     log.add(5, "operation", "there is no such pod", "warning", "n1", "mariadb", task="monitor", **known)

@@ -236,7 +236,7 @@ def test_a_crash_in_maintenance_leads_with_its_end_unless_the_failover_has_begun
     ]
     warnings = render_short_status(HEALTHY.with_more(found)).splitlines()[3:]
     if is_fencing:
-        assert warnings[0].startswith("CRITICAL: hamgr is taking node n1 out of service")
+        assert warnings[0].startswith("CRITICAL: hamgr is fencing node n1")
     else:
         assert warnings == [
             "CRITICAL: node n1 needs a failover, but the cluster is in maintenance. Run `hamgr maintenance off`."

@@ -65,7 +65,7 @@ def test_outages_are_listed_once_each_with_a_total_also_after_the_log_has_droppe
     interrupt(world, 2, 20)
     header, old, recent, _, _, total = list_incidents(world, monkeypatch, "1y").splitlines()
     assert (header.split()[0], old.split()[0], recent.split()[0].isdecimal()) == ("ID", "-", True)
-    assert total.split() == [DB, "2", "31", "s", "or", "more", "0", "-"]
+    assert total.split() == [DB, "2", "at", "least", "31", "s", "0", "-"]
     listed = json.loads(list_incidents(world, monkeypatch, "1y", "-o", "json"))
     assert [each["outages"][0]["took_s"] for each in listed] == [10.5, 20.5]
     assert len(json.loads(list_incidents(world, monkeypatch, "30d", "-o", "json"))) == 1
@@ -133,7 +133,7 @@ def test_the_total_includes_an_outage_that_ends_with_a_scale_to_zero(world, monk
     world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
     world.kube.remove(POD, "db-1")
     world.pass_time(2)
-    assert " ".join(list_incidents(world, monkeypatch, "1y").splitlines()[-1].split()) == f"{DB} 1 30.5 s or more 0 -"
+    assert " ".join(list_incidents(world, monkeypatch, "1y").splitlines()[-1].split()) == f"{DB} 1 at least 30.5 s 0 -"
 
 
 def test_incident_does_not_deny_an_outage_whose_details_were_dropped(world, monkeypatch):

@@ -20,9 +20,9 @@ from hamgr.web import pages
 from hamgr.web.source import Record
 
 DB = "default/deployment/db"
-# "fencing" remains as the name of a failover's phase, which JSON and metrics have too.
+# "Fence" is not foreign: it is a verb of the command, and the guide explains it.
 FOREIGN = (
-    r"(?i)(?<!/)\bfence[ds]?\b|fencing [\w/]+ by|unclean|\bDC\b|token|quorum|resource|stonith|transition|standby"
+    r"(?i)fencing [\w/]+ by|unclean|\bDC\b|token|quorum|resource|stonith|transition|standby"
     r"|member|its lease|csi-[0-9a-f]{8}|\bUID\b"
 )
 
