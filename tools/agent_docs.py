@@ -19,16 +19,11 @@ _HEAD = """\
 <!-- Rendered from the agents' metadata by `make docs`; do not edit. -->
 # Resource agents
 
-*For adopted databases, replicated sets and local resources.*
-
-What may stand under `agent:` in the cluster file, with each agent's `params:` and the operations it advises: those
-count where the file sets none. `hamgr verify FILE` checks names and types, with `--show` it lists what came of it.
+These are the values of `agent:` in a [cluster file](cluster-file.md), with their `params:`. Their timeouts and monitors
+apply where the file sets none. `hamgr verify FILE` checks the parameters, and `--show` lists the resulting values.
 
 An agent answers with OCF's exit codes: 0 done or running, 7 not running, 1 failed, 2 wrong parameter, 5 not installed,
-6 not configured, and for promotable ones 8 and 9.
-
-The agent `dummy` only simulates a resource, for tests; `hamgr agents dummy` describes it.
-
+and 6 not configured. The agent `dummy` simulates a resource for tests; `hamgr agents dummy` describes it.
 You can also write [an agent of your own](#an-agent-of-your-own), and [one with roles](#an-agent-with-roles).
 """
 

@@ -28,7 +28,7 @@ _HEAD = """\
 
 `protect` needs none of these.
 
-Names and values are Pacemaker's; where Pacemaker has had several names, each is read, today's before the others. A
+Names and values are Pacemaker's; if an option is set under several names, the first one listed wins. A
 duration is a number and a unit (`500ms`, `10s`, `2min`, `1h`) or ISO 8601; a bare number is seconds. A score is a whole
 number, `INFINITY` or `-INFINITY`.
 """
@@ -42,8 +42,8 @@ and `hamgr import` leaves them out.
 
 _SETTINGS = """\
 ## Settings of hamgrd
-`/etc/hamgr/hamgrd.yaml` on each node; `hamgrd --check` finds every mistake. Relative paths are meant from that file.
-SIGHUP reads it again: `log` takes effect at once, the log names what else needs a restart.
+`/etc/hamgr/hamgrd.yaml` on each node; `hamgrd --check` checks it. Relative paths start at its directory.
+SIGHUP reloads it: `log` takes effect at once, and the log names the changes that need a restart.
 
 | setting | value | default | meaning |
 | --- | --- | --- | --- |
