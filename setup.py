@@ -12,7 +12,7 @@ from pathlib import Path
 from setuptools import setup
 from setuptools.command.build_py import build_py
 
-NEXT_RELEASE = "0.7.0"
+NEXT_RELEASE = "0.8.0"
 ROOT = Path(__file__).parent
 STAMP = ROOT / "hamgr/version.py"
 ARCHIVED = "$Format:%ct %h$"  # `git archive` fills this in

@@ -150,7 +150,8 @@ class CloudCluster(DemoCluster):
         file = self.sandbox.layout.root / "values.yaml"
         file.write_text(run_plugin(self.sandbox, "doctor", "--values"))
         self.kubectl("delete", "deployment/sample", "service/sample")
-        return [f"--values={file}", "--set=admissionPolicies=false"]  # the chart's default, which the sandbox changes
+        values = [f"--values={file}", "--set=admissionPolicies=false"]  # the chart's default, which the sandbox changes
+        return [*values, "--set=protectOnly=false,readSecrets=true"] if self.setup.has_pairs else values
 
     def slow_storage(self) -> None:
         """Do this before a database starts: hamgr derives its wait for a silent node from the attaches that it sees."""

@@ -20,7 +20,7 @@ MODES = ("pair", "adopted", "protected")
 class Setup(NamedTuple):
     """One cluster. profile: the chart's; empty for a cluster without hamgr. wait: `fencing.wait`, if it is set.
 
-    follows_readme: it is installed with the values that the doctor prints.
+    follows_readme: it is installed with the values that the doctor prints. has_pairs: changed as the pair's guide says.
     """
 
     profile: str
@@ -29,10 +29,12 @@ class Setup(NamedTuple):
     wait: str = ""
     resets_connections: bool = False
     follows_readme: bool = False
+    has_pairs: bool = False
 
 
 ETCD, LIGHT, PLAIN = Setup("etcd"), Setup("light"), Setup("", 2)
 README = Setup("light", 2, resets_connections=True, follows_readme=True)
+GUIDE = README._replace(has_pairs=True)
 
 
 class Case(NamedTuple):
@@ -62,8 +64,8 @@ CASES = {
     "plain": Case("Small, without hamgr", PLAIN, "plain", stays_down=True, most_faults=1),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "pair": Case("Replicated pair", ETCD, "pair"),
-    "large-pair": Case("Large and saturated, as a pair", ETCD, "large-pair", versus="large", most_faults=2),
-    "large-pair-replica": Case("The same, with failover: replica", ETCD, "large-pair-replica", "pair", most_faults=2),
+    "large-pair": Case("Large and saturated, as a pair", GUIDE, "large-pair", versus="large", most_faults=2),
+    "large-pair-replica": Case("The same, with failover: replica", GUIDE, "large-pair-replica", "large", most_faults=2),
     "adopted": Case("Adopted", ETCD, "adopted"),
     "etcd": Case("Protected, etcd profile", ETCD, versus="protected"),
     "no-wait": Case("Protected, fencing.wait: 0s", Setup("etcd", wait="0s"), versus="etcd"),

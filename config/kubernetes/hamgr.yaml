@@ -226,7 +226,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -242,11 +242,11 @@ spec:
       labels:
         app.kubernetes.io/name: hamgr
         app.kubernetes.io/instance: hamgr
-        app.kubernetes.io/version: "0.7.0"
+        app.kubernetes.io/version: "0.8.0"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: ceca199b2d50349bc2c9318f225282b9e7e12aa611643a26781a7b03f0a0469d
+        checksum/settings: 7b318432e60919b753de002003d1afcf4ffb1499a08db7caa267f6fcd3c73756
     spec:
       serviceAccountName: hamgrd
       priorityClassName: hamgr-critical
@@ -275,7 +275,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "hamgr:0.7.0"
+          image: "hamgr:0.8.0"
           imagePullPolicy: IfNotPresent
           # For the doctor, which quotes why a container has crashed.
           terminationMessagePolicy: FallbackToLogsOnError
@@ -342,7 +342,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
 value: 1000000000
 preemptionPolicy: Never
@@ -357,7 +357,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   scopeSelector:
@@ -373,7 +373,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-status-main], verbs: [get]}
@@ -621,7 +621,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
 data:
   hamgrd.yaml: |
