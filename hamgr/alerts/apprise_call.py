@@ -21,6 +21,7 @@ import apprise
 
 from hamgr.alerts.chat_urls import find_apprise_url
 from hamgr.files import read_file
+from hamgr.linux import create_memory_file
 from hamgr.lookups import remember_addresses, replace_resolver
 from hamgr.masking import Mask, hide_url_tokens
 from hamgr.nesting import load_json
@@ -89,7 +90,7 @@ def _trust(private: list[str]) -> None:
     relax_urllib3()
     system = os.environ.get("REQUESTS_CA_BUNDLE") or ssl.get_default_verify_paths().cafile
     if files := list(filter(None, (*private, system))):  # OpenSSL skips a byte-order mark only at the beginning
-        bundle = Path(f"/proc/self/fd/{os.memfd_create('ca')}")  # leaves no file behind if this process is killed
+        bundle = Path(f"/proc/self/fd/{create_memory_file('ca')}")  # leaves no file behind if this process is killed
         bundle.write_bytes(b"\n".join(map(read_file, files)))
         os.environ["REQUESTS_CA_BUNDLE"] = os.environ["SSL_CERT_FILE"] = str(bundle)
 

@@ -13,6 +13,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from hamgr.linux import create_memory_file, forbid_growth, open_process
+
 _POLL_S = 0.05
 _OVERTIME_S = 1.0
 _KEPT_BYTES = 16 * 1024
@@ -85,7 +87,7 @@ class Launcher:
             return Exited(process.returncode, _read_tail(out), _read_tail(err))
 
     def _await_exit(self, pid: int, *outputs: int) -> None:
-        with open(os.pidfd_open(pid), "rb", buffering=0) as handle:
+        with open(open_process(pid), "rb", buffering=0) as handle:
             while not select.select([handle], [], [], _POLL_S)[0]:
                 self.pause(0)
                 for output in outputs:
@@ -113,11 +115,11 @@ def _has_live_member(group: bytes) -> bool:
 @contextmanager
 def _open_output() -> Iterator[int]:
     """A file in memory. With a pipe, the executor's restart would send SIGPIPE to the agent and its daemons."""
-    descriptor = os.memfd_create("agent-output", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    descriptor = create_memory_file("agent-output")
     try:
         yield descriptor
     finally:
-        fcntl.fcntl(descriptor, fcntl.F_ADD_SEALS, fcntl.F_SEAL_GROW)  # a daemon must not fill the memory
+        forbid_growth(descriptor)  # a daemon must not fill the memory
         os.close(descriptor)
 
 

@@ -2,9 +2,10 @@
 
 import json
 import os
-import signal
 from contextlib import suppress
 from pathlib import Path
+
+from hamgr.linux import signal_process
 
 _TASKS = "run/containerd/io.containerd.runtime.v2.task/k8s.io"
 
@@ -22,7 +23,7 @@ def kill_container(node_root: Path, namespace: str, pod: str, container: str | N
                 # The number is valid in the node's PID namespace only, so the signal goes through the node's /proc.
                 process = os.open(node_root / "proc" / str(int((task / "init.pid").read_text())), os.O_DIRECTORY)
                 try:
-                    signal.pidfd_send_signal(process, number)
+                    signal_process(process, number)
                 finally:
                     os.close(process)
                 killed = True
