@@ -30,32 +30,38 @@ MOST_LOST_S = {
 }
 
 
-def play(name):
+@pytest.fixture(scope="module")
+def results():
+    """One process plays all scenarios, because its start costs more than a scenario."""
+    files = sorted(SCENARIOS.glob("detector/*.yaml"))
+    return dict(zip((file.stem for file in files), simulate(*files), strict=True))
+
+
+def get_clean(results, name):
     """Return the result of a scenario that passes every audit."""
-    (result,) = simulate(SCENARIOS / f"detector/{name}.yaml")
-    assert result["found"] == []
-    return result
+    assert results[name]["found"] == []
+    return results[name]
 
 
 @pytest.mark.parametrize("name", HARMLESS)
-def test_a_server_that_greets_another_node_loses_no_write(name):
-    result = play(name)
+def test_a_server_that_greets_another_node_loses_no_write(results, name):
+    result = get_clean(results, name)
     assert (result["costs"]["lost_s"], result["requests"]) == (0, [])
 
 
 @pytest.mark.parametrize("name", MOST_LOST_S)
-def test_a_server_that_serves_nobody_is_moved_in_time(name):
-    result = play(name)
+def test_a_server_that_serves_nobody_is_moved_in_time(results, name):
+    result = get_clean(results, name)
     assert "delete pod" in result["requests"]
     assert result["costs"]["lost_s"] <= MOST_LOST_S[name]
 
 
-def test_a_frozen_server_is_moved_after_few_dials():
+def test_a_frozen_server_is_moved_after_few_dials(results):
     """MariaDB counts each of them toward max_connect_errors."""
-    costs = play("frozen-server-with-stalled-agents")["costs"]
+    costs = get_clean(results, "frozen-server-with-stalled-agents")["costs"]
     assert costs["lost_s"] <= CRASH_S + 3
     assert 0 < costs["ungreeted"] < 10
 
 
-def test_a_cut_between_the_only_two_nodes_moves_nothing():
-    assert play("one-of-two-nodes-is-cut-from-the-other")["requests"] == []
+def test_a_cut_between_the_only_two_nodes_moves_nothing(results):
+    assert get_clean(results, "one-of-two-nodes-is-cut-from-the-other")["requests"] == []
