@@ -7,7 +7,7 @@ import time
 from base64 import b64decode
 from collections.abc import Callable
 from datetime import datetime
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -49,6 +49,7 @@ from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.kubestore.rows import unpack
 from hamgr.kubestore.store import FIELD, name_secret
+from hamgr.resources.executor.sets import is_in_step
 from hamgr.store.eventlog import EVENTS
 
 PATIENCE_S = 240.0
@@ -203,7 +204,7 @@ class CloudCluster(DemoCluster):
             wait_for(lambda: self.find_host("adopted"), "the database to start")
             run_plugin(self.sandbox, "adopt", "deployment/adopted", "--yes")
         for system in new.intersection(LARGE_PAIRS):
-            wait_for(partial(self.find_host, system), "the database to start")
+            self.kubectl("rollout", "status", f"deployment/{system}", f"--timeout={PATIENCE_S:g}s")
             failover = f"--failover={LARGE_PAIRS[system]}"
             run_plugin(self.sandbox, "replicate", f"deployment/{system}", failover, "--same-zone", "--yes")
 
@@ -220,6 +221,13 @@ class CloudCluster(DemoCluster):
 
     def find_host(self, system: str) -> str:
         return node_of(pod) if (pod := self.find_server(system)) else ""
+
+    def has_replica_in_sync(self, system: str) -> bool:
+        if not (status := self.status()):
+            return False
+        attributes = {key: value for node in status.nodes for key, value in node.attributes.items()}
+        replicas = (leaf.id for leaf in status.leaves() if leaf.role == "Unpromoted")
+        return any(name.startswith(f"{system}-db:") and is_in_step(name, attributes) for name in replicas)
 
     def list_claims(self, system: str) -> set[str]:
         return {claim for pod in self.pods(f"app={system}") for claim in claims_of(pod)}

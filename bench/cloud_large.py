@@ -26,7 +26,8 @@ def keeping_busy(cluster: CloudCluster, systems: Sequence[str]) -> Iterator[None
         if not busy.run_sql(connect, "SHOW SCHEMAS LIKE 'busy'"):
             busy.fill_table(connect, busy.LARGE_ROWS)
         busy.warm_up(connect, busy.LARGE_ROWS)
-    wait_for(cluster.quiet, "a replica to have the table")
+    for pair in LARGE_PAIRS.keys() & systems:
+        wait_for(partial(cluster.has_replica_in_sync, pair), "the replica to have the table")
     claims = [claim for system in systems for claim in cluster.list_claims(system)]
     with ExitStack() as stack:
         stack.enter_context(throttling(cluster.sandbox, *claims))
