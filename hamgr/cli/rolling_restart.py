@@ -16,7 +16,7 @@ from hamgr.cli.waiting import StartFailed, until_rest
 from hamgr.cluster.state import TEMPLATES
 from hamgr.cluster.tree import primitives, tree
 from hamgr.clusterfile.agents import capabilities_of
-from hamgr.resources.executor.sets import UNSAFE, is_in_step, is_kept_out
+from hamgr.resources.executor.sets import is_in_step, is_kept_out
 from hamgr.store.store import Store
 
 _LOOK_S = 1.0
@@ -75,6 +75,5 @@ def _find_pending(live: Live, servers: set[str]) -> str:
         if entry.id in replicas and is_kept_out(entry.id, attributes.get(node, {})):
             raise CommandError(f"{entry.id} is kept out: `hamgr status` shows the cause and the repair")
         if entry.id in replicas and not is_in_step(entry.id, attributes.get(node, {})):
-            risk = attributes.get(node, {}).get(f"{UNSAFE}{entry.id}")
-            return f"the replica on {node} to be in sync" + (f" ({risk})" if risk else "")
+            return f"the replica on {node} to be in sync"
     return next((f"the server on {node} to restart" for node, entry in running if history.was_made_outdated(entry)), "")

@@ -21,6 +21,7 @@ USUAL_S = 300.0
 _LOOKS_EVERY_S = 0.5
 _STATUS_S = 5.0  # for which the status is waited for: with hundreds of resources it takes its time
 _FIRST_PAUSE_S = 0.1
+_SILENT_S = 20.0  # for which one step may last before the user hears of it
 
 
 class StartFailed(CommandError):
@@ -68,7 +69,7 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
     if timeout_s is None:
         return
     deadline, told, awaited = time.monotonic() + timeout_s, "", set[str]()
-    patience_s = TIMEOUT_S
+    patience_s, step, step_began = TIMEOUT_S, "", 0.0
     while True:
         rest = ask_through(store, AskRest(), patience_s)
         patience_s = max(deadline - time.monotonic(), TIMEOUT_S)  # there was a leader, so wait for the next one
@@ -79,8 +80,11 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
             if with_starts:
                 _conclude(store, rest, deadline)
             return
-        if waits not in ("", told):
-            told = waits
+        if doing != step:
+            step, step_began = doing, time.monotonic()
+        is_slow = time.monotonic() - step_began >= _SILENT_S
+        if (news := waits or (f"Still waiting: {doing}" if is_slow else "")) not in ("", told):
+            told = news
             click.echo(told, err=True)
         if time.monotonic() >= deadline:
             text = (

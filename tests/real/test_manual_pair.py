@@ -19,7 +19,6 @@ from hamgr_sandbox.demo.writer import ANSWER_TIMEOUT_S, Writer
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import EXAMPLES
 
-from hamgr.api.exits import Exit
 from hamgr.kube.objects import POD, SERVICE, is_terminating, labels_of, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.resources.executor.sets import ALONE, is_in_step
@@ -229,14 +228,13 @@ def test_roots_password_changes_and_both_servers_have_restarted_when_the_command
     assert cluster.password != old
     assert cluster.list_server_uids().isdisjoint(before)
     assert cluster.ask_both("SELECT 1") == [["1"], ["1"]]
-    reader.executed.add("kubectl hamgr restart deployment/mariadb -n shop --wait")  # the block's last line
 
 
 def test_a_load_without_the_log_holds_a_switchover_and_a_restart_until_the_advised_reseed(cluster, reader):
-    def run(words, exit_code=0):
+    def run(words):
         with reader.start(f"kubectl hamgr {words}") as terminal:
             shown = terminal.read()
-            assert terminal.process.wait() == exit_code, shown
+            assert terminal.process.wait() == 0, shown
         reader.executed.discard(f"kubectl hamgr {words}")
         return " ".join(shown.split())
 
@@ -245,12 +243,12 @@ def test_a_load_without_the_log_holds_a_switchover_and_a_restart_until_the_advis
     cluster.query("SET sql_log_bin=0", "CREATE TABLE shop.loaded (PRIMARY KEY (id)) SELECT 7 AS id", "COMMIT")
     assert "shop.loaded" in reader.run(PAGE, "hamgr switchover", exit_code=1, is_sample=False)
     cluster.until(lambda: not cluster.is_in_sync())
-    assert "shop.loaded" in run(f"restart {DATABASE} {SHOP} --wait=25s", Exit.TIMEOUT)
+    with reader.start(f"kubectl hamgr restart {DATABASE} -n shop --wait") as terminal:
+        assert "shop.loaded" in terminal.read(until=r"Still waiting: the next restart.*\n")
     assert cluster.serving_node() == primary
     advice = re.search(r"`(?:kubectl )?hamgr (reseed .*?)`", run("status --full"))[1]
-    before = cluster.list_server_uids()
     run(advice)
-    cluster.until(lambda: cluster.list_server_uids().isdisjoint(before))  # the restart goes on
+    cluster.until(lambda: cluster.serving_node() not in (primary, None))  # the restart goes on
     cluster.await_pair()
     assert cluster.ask_both("SELECT id FROM shop.loaded") == [["7"], ["7"]]
 

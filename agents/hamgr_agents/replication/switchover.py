@@ -39,7 +39,7 @@ def check_successor(group: Group, number: int, within_s: float = 7.0) -> None:
     """Raise Refused unless that instance could take over from this master within that time."""
     import pymysql
 
-    stays = f"{group.names[group.me]} remains the master"
+    stays = f"{group.names[group.me]} keeps its role"
     with group.session(group.me) as session:
         if why := _find_obstacle_on_master(session, within_s):
             raise Refused(f"{stays}: {why}")
@@ -48,7 +48,7 @@ def check_successor(group: Group, number: int, within_s: float = 7.0) -> None:
     except (pymysql.MySQLError, OSError, Away) as error:
         why = f"it does not answer ({said(error)})"
     if why:
-        raise Refused(f"{stays}, {group.name(number)} cannot take over: {why}")
+        raise Refused(f"{stays}, because {group.name(number)} cannot take over: {why}")
 
 
 def _find_obstacle_on_master(session: Session, within_s: float) -> str:

@@ -272,6 +272,12 @@ def peer(number: int, role: str = UNPROMOTED, score: str = "10") -> Peer:
     return Peer(f"db:{number}", number, f"n{number + 1}", role, attributes={f"master-db:{number}": score})
 
 
+def test_a_restart_that_waits_for_a_differing_replica_says_so() -> None:
+    differing = Peer("db:1", 1, "n2", UNPROMOTED, attributes={"reads-db:1": "yes", "unsafe-db:1": "it differs"})
+    turn = choose_turn({0}, (peer(0, PROMOTED), differing))
+    assert (turn.kept, turn.why) == ({0}, "the next restart waits for db:1: it differs")
+
+
 def test_a_new_definition_reaches_replicas_first_and_then_another_takes_over() -> None:
     peers = (peer(0, PROMOTED, "20"), peer(1), peer(2))
     assert choose_turn({0, 1, 2}, peers) == Turn(frozenset({0, 2}))

@@ -26,6 +26,7 @@ from hamgr.resources.executor.sets import (
     READS,
     STOPPED,
     UNPROMOTED,
+    UNSAFE,
     WAITS_FOR_ROUTING,
     Peer,
     is_in_step,
@@ -102,7 +103,11 @@ def choose_turn(
     behind |= silent - restarting
     if behind:
         told = ", ".join(dict.fromkeys(peer.instance for peer in known if peer.number in behind))
-        return Turn(frozenset(restarting), why=f"{told} must replicate again before the next instance is restarted")
+        why = f"{told} must replicate again before the next instance is restarted"
+        risks = (peer.attributes.get(f"{UNSAFE}{peer.instance}") for peer in running if peer.number in behind)
+        if risk := next(filter(None, risks), ""):
+            why = f"the next restart waits for {told}: {risk}"
+        return Turn(frozenset(restarting), why=why)
     if first is not None:
         return Turn(frozenset(restarting) - {first})
     return Turn(frozenset(restarting), leaves=promoted.instance) if promoted is not None else Turn()
