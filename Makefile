@@ -211,9 +211,13 @@ bench-cloud: setup-real ## host crashes under the README's install, beside a pla
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-short
-bench-short: setup-real setup-classic ## weekly in CI: each benchmark at its smallest size, to show that it runs (root; BENCH="doctor status": only these)
+bench-short: setup-real setup-classic ## weekly in CI: each benchmark at its smallest size, to show that it runs (root; BENCH="commands planner": only these)
 	@tools/setup git:git sysbench:sysbench corosync:corosync pacemakerd:pacemaker
 	$(BIN)/python bench/short_runs.py $(BENCH)
+
+.PHONY: bench-commands
+bench-commands: setup-real ## time status, doctor and other commands, and the idle leader, with 1 and 1,000 workloads (root; about 20 minutes)
+	@$(BIN)/python bench/commands.py $(BENCH_ARGS)
 
 .PHONY: bench-resets
 bench-resets: setup ## the resetter's idle cost, and its time for 5,000 connections among 100,000 (root; one minute)

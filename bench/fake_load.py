@@ -27,6 +27,14 @@ _DRIVER = "ebs.csi.aws.com"
 _LONG_AGO = "2026-01-01T00:00:00Z"
 _HASH = "7c9f8d6b54"
 _RENEW_S = 10.0
+_SERVERS = (  # image and data directory
+    ("mariadb:10.11", "/var/lib/mysql"),
+    ("postgres:17", "/var/lib/postgresql/data"),
+    ("mysql:8.4", "/var/lib/mysql"),
+    ("redis:7.4", "/data"),
+    ("example.test/uploads:1", "/data"),
+)
+_ROLLING_EVERY = 7  # so many Deployments for each with the default strategy
 
 
 class FakeLoad:
@@ -64,7 +72,7 @@ class FakeLoad:
             list(pool.map(lambda pod: self._put("pods", pod), pods))
 
     def add_databases(self, numbers: range, labels: Obj = PROTECTED) -> None:
-        """Add Deployments, each with a ready pod and an attached disk."""
+        """Add Deployments, each with a ready pod and an attached disk. The doctor finds fault with some."""
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda number: self._add_database(number, labels), numbers))
 
@@ -92,8 +100,9 @@ class FakeLoad:
         guarded = {"finalizers": [f"external-attacher/{_DRIVER.replace('.', '-')}"]}
         attached = _make("storage.k8s.io/v1", "VolumeAttachment", attachment, "", guarded, spec=spec)
         self._put("volumeattachments", attached | {"status": {"attached": True}})
+        strategy = {"type": "Recreate" if number % _ROLLING_EVERY else "RollingUpdate"}
         template = {"metadata": {"labels": {"app": name}}, "spec": pod["spec"] | {"nodeName": ""}}
-        spec = {"selector": {"matchLabels": {"app": name}}, "template": template, "strategy": {"type": "Recreate"}}
+        spec = {"selector": {"matchLabels": {"app": name}}, "template": template, "strategy": strategy}
         metadata = {"labels": labels, "generation": 1}
         paused = spec | {"paused": True, "replicas": 1}  # or the controller would make a ReplicaSet
         self._put("deployments", _make("apps/v1", "Deployment", name, namespace, metadata, spec=paused))
@@ -129,6 +138,7 @@ def _make_node(name: str) -> Obj:
     drivers = {"csi.volume.kubernetes.io/nodeid": json.dumps({_DRIVER: name})}
     ready = {"type": "Ready", "status": "True", "lastHeartbeatTime": _LONG_AGO, "lastTransitionTime": _LONG_AGO}
     status = {"capacity": size, "allocatable": size, "conditions": [ready], "nodeInfo": {"bootID": name}}
+    status["images"] = [{"names": [image]} for image, _ in _SERVERS]  # no kubelet would pull them in advance
     spec = {"taints": [{"key": "fake", "effect": "NoSchedule"}]}
     return _make("v1", "Node", name, "", {"labels": labels, "annotations": drivers}, spec=spec, status=status)
 
@@ -140,12 +150,13 @@ def _make_lease(node: str) -> Obj:
 
 
 def _make_pod(number: int, app: str, node: str, volume: Obj) -> Obj:
+    image, directory = _SERVERS[number % len(_SERVERS)] if volume else (f"example.test/{app}:1", "/data")
     container = {
         "name": "main",
-        "image": f"example.test/{app}:1",
+        "image": image,
         "env": [{"name": f"SETTING_{each}", "value": f"value-{each}-of-{app}"} for each in range(12)],
         "resources": {"requests": {"cpu": "100m", "memory": "256Mi"}},
-        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+        "volumeMounts": [{"name": "data", "mountPath": directory}],
     }
     volumes, tolerations = [{"name": "data", **(volume or {"emptyDir": {}})}], [{"key": "fake", "operator": "Exists"}]
     spec = {"nodeName": node, "containers": [container], "volumes": volumes, "tolerations": tolerations}

@@ -1,20 +1,17 @@
-"""The leader's cost and a host crash, with one protected workload and with a thousand on 500 nodes.
+"""A host crash, with one protected workload and with a thousand on 500 nodes.
 
 python bench/large_cluster.py [--workloads 1000] [--nodes 500] [--pods 5000] [--seconds 40] [--crashes 1]
 
-Exit code 1: a write was lost, the load cost the leader its lead, the leader needs more than a quarter of a core, or the
-load adds more than 10 s to a crash.
+Exit code 1: a write was lost, the load cost the leader its lead, or it adds more than 10 s to a crash.
 """
 
 from __future__ import annotations
 
 import argparse
-import os
 import re
 import sys
 import tempfile
 import time
-from contextlib import suppress
 from pathlib import Path
 from statistics import median
 
@@ -29,24 +26,13 @@ from hamgr_sandbox.demo.cluster import NotInTime
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.layout import REAL, Options
 from hamgr_sandbox.plain_workloads import make_deployment
-from hamgr_sandbox.real.cgroups import tree_name
+from leader_cost import measure_leader, read_status
 
-from hamgr.api.published import FIELD, unpack
-from hamgr.api.status import StatusDoc
-from hamgr.cli.name_check import published
-from hamgr.cli.published import PublishedStore
 from hamgr.kube.nodes import taints
-from hamgr.kube.objects import CONFIG_MAP, NODE, POD
+from hamgr.kube.objects import NODE, POD
 from hamgr.kube.pods import is_ready, node_of
 
-_MOST_CPU, _MOST_ADDED_S = 0.25, 10.0
-
-
-def read_status(sandbox: Sandbox) -> StatusDoc:
-    for each in sandbox.request("get", CONFIG_MAP.collection("hamgr-system"))["items"]:
-        if FIELD in each.get("binaryData", {}):
-            return published(PublishedStore("sandbox", unpack(each["binaryData"][FIELD])))
-    return StatusDoc("")
+_MOST_ADDED_S = 10.0
 
 
 def find_host(sandbox: Sandbox) -> str:
@@ -65,35 +51,6 @@ def await_rest(sandbox: Sandbox, workloads: int) -> str:
         )
 
     return wait_for(lambda: time.sleep(1.5) or find_leader(), f"{workloads} protected workloads at rest")
-
-
-def find_daemon(sandbox: Sandbox, node: str) -> Path:
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            is_daemon = "/opt/hamgr/bin/hamgrd" in (process / "cmdline").read_text().split("\0")
-            if is_daemon and f"/{tree_name(sandbox.record.id, node)}/" in (process / "cgroup").read_text():
-                return process
-    raise SandboxError(f"found no hamgrd process of {node}")
-
-
-def measure_leader(sandbox: Sandbox, workloads: int, seconds: float) -> float:
-    """Print the idle leader's cost, and return its share of a core."""
-
-    def read_cpu_s() -> float:
-        return sum(map(int, (process / "stat").read_text().rpartition(")")[2].split()[11:13])) / os.sysconf(
-            "SC_CLK_TCK"
-        )
-
-    process = find_daemon(sandbox, await_rest(sandbox, workloads))
-    time.sleep(seconds / 2)
-    before = read_cpu_s()
-    time.sleep(seconds)
-    share, memory = (read_cpu_s() - before) / seconds, re.findall(r"VmRSS:\s+(\d+)", (process / "status").read_text())
-    print(
-        f"{workloads} workloads: the idle leader uses {share:.1%} of a core and {int(memory[0]) // 1024} MiB",
-        flush=True,
-    )
-    return share
 
 
 def crash(sandbox: Sandbox, workloads: int) -> float:
@@ -132,21 +89,16 @@ def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
         load.add_nodes(options.nodes - len(sandbox.node_names))
         time.sleep(3)  # pods on a node that the controllers have not seen yet are collected as orphans
         load.add_pods(options.pods)
-        tenth = options.workloads // 10
-        load.add_databases(range(1, tenth))
-        few = measure_leader(sandbox, tenth, options.seconds)
-        load.add_databases(range(tenth, options.workloads))
-        many = measure_leader(sandbox, options.workloads, options.seconds)
-        began = time.monotonic()
-        lines = run_plugin(sandbox, "doctor", check=False).splitlines()
-        print(f"the doctor takes {time.monotonic() - began:.1f} s, and prints {len(lines)} lines", flush=True)
+        load.add_databases(range(1, options.workloads))
+        await_rest(sandbox, options.workloads)
+        print(f"the leader, during its first dry runs: {measure_leader(sandbox, options.seconds)}", flush=True)
         has_kept_lead = read_status(sandbox).token == term
         among_s = median(crash(sandbox, options.workloads) for _ in range(options.crashes))
-    print(f"ten times the workloads cost {many / few:.1f} times the CPU; a crash costs {among_s / alone_s:.2f} times")
+    print(f"a crash costs {among_s / alone_s:.2f} times as much as with one workload")
     if not has_kept_lead:
         sys.exit("large_cluster: the leader changed without a fault")
-    if many > _MOST_CPU or among_s > alone_s + _MOST_ADDED_S:
-        sys.exit(f"large_cluster: the limits are {_MOST_CPU:.0%} of a core, and {_MOST_ADDED_S:g} s more for a crash")
+    if among_s > alone_s + _MOST_ADDED_S:
+        sys.exit(f"large_cluster: the load may add at most {_MOST_ADDED_S:g} s to a crash")
 
 
 def main() -> None:

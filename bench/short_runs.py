@@ -16,7 +16,7 @@ SHORT_RUNS = {
     "at_rest": "at_rest.py --nodes 2 --windows 1",
     "classic_pair": "classic_pair.py --crashes 1",
     "cloud_storage": "cloud_storage.py protected --runs 1 --dir build/cloud-short",
-    "doctor": "doctor.py --workloads 2 --runs 1",
+    "commands": "commands.py --workloads 20 --nodes 3 --pods 10 --runs 1 --seconds 2",
     "false_alarms": "false_alarms.py 0.01",
     "large_cluster": "large_cluster.py --workloads 10 --nodes 5 --pods 10 --seconds 4",
     "many_databases": "many_databases.py 2",
@@ -32,7 +32,6 @@ SHORT_RUNS = {
     "saturation": "saturation.py --minutes 0.05 --per-cpu 1 --profile light",
     "scheduler": "scheduler.py --cases 1 --rounds 1 --largest 10",
     "soak": "soak.py --hours 0.001 --databases 2 --every 10",
-    "status": "status.py 1",
     "takeover": "takeover.py 1",
 }
 _LIMIT_S = 900
