@@ -20,6 +20,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import count, islice, pairwise, repeat
 from pathlib import Path
 from statistics import median
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
@@ -42,19 +43,11 @@ from hamgr.kube.objects import NODE
 
 BASELINE = "get pods"
 WORKLOAD = "deployment/real"
-PROTECT = f"hamgr protect {WORKLOAD} --yes"
-COMMANDS = (
-    BASELINE,
-    "hamgr --help",
-    "hamgr status",
-    "hamgr doctor",
-    f"hamgr why {WORKLOAD}",
-    PROTECT,
-    "hamgr incident",
-    "hamgr report",
-)
+READS = ("hamgr --help", "hamgr status", "hamgr doctor", f"hamgr why {WORKLOAD}", "hamgr incident", "hamgr report")
 _UNPROTECTED_SHARE = 0.05
 _CHECK_S = 2.0  # the patience for each workload's first dry runs
+
+type Swaps = Iterator[tuple[str, str]]  # for each run, a workload to unprotect and one to protect in its place
 
 
 class User:
@@ -107,18 +100,21 @@ def _read_lines(terminal: Iterator[str]) -> Iterator[str]:
         yield from terminal
 
 
-def time_commands(user: User, runs: int) -> None:
-    calls: dict[str, Callable[[], str]] = {each: partial(user.run, each) for each in COMMANDS}
-    calls["hamgr web, to the first page"] = user.open_page
+def time_commands(user: User, runs: int, swaps: Swaps) -> None:
     times: dict[str, list[float]] = defaultdict(list)
     outputs: dict[str, str] = {}
-    for _ in range(runs):
-        for name, call in calls.items():
-            if name == PROTECT:
-                user.run(f"hamgr unprotect {WORKLOAD} --yes")
-            began = time.monotonic()
-            outputs[name] = call()
-            times[name].append(time.monotonic() - began)
+
+    def measure(name: str, call: Callable[[], str]) -> None:
+        began = time.monotonic()
+        outputs[name] = call()
+        times[name].append(time.monotonic() - began)
+
+    for leaving, coming in islice(swaps, runs):
+        for command in (BASELINE, *READS):
+            measure(command, partial(user.run, command))
+        measure("hamgr web, to the first page", user.open_page)
+        user.run(f"hamgr unprotect {leaving} --yes")
+        measure("hamgr protect", partial(user.run, f"hamgr protect {coming} --yes --accept-loss"))
     for name, took in times.items():
         spent = f"{median(took):6.2f} s ({min(took):.2f}-{max(took):.2f})"
         ratio = median(took) / median(times[BASELINE])
@@ -142,11 +138,11 @@ def await_first_dry_runs(sandbox: Sandbox, workloads: int) -> None:
         time.sleep(2)
 
 
-def measure_at_rest(sandbox: Sandbox, workloads: int, options: argparse.Namespace) -> None:
+def measure_at_rest(sandbox: Sandbox, workloads: int, options: argparse.Namespace, swaps: Swaps) -> None:
     await_first_dry_runs(sandbox, workloads)
     print(f"{workloads} protected, after the first dry runs", flush=True)
     print(f"  the idle leader: {measure_leader(sandbox, options.seconds)}", flush=True)
-    time_commands(User(sandbox), options.runs)
+    time_commands(User(sandbox), options.runs, swaps)
 
 
 def set_up(sandbox: Sandbox, profile: str) -> None:
@@ -172,18 +168,20 @@ def set_up(sandbox: Sandbox, profile: str) -> None:
 def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
     set_up(sandbox, options.profile)
     term = read_status(sandbox).token
-    measure_at_rest(sandbox, 1, options)
+    measure_at_rest(sandbox, 1, options, pairwise(repeat(WORKLOAD)))
     with FakeLoad(sandbox) as load:
         load.add_nodes(options.nodes)
         time.sleep(3)  # pods on a node that the controllers have not seen yet are collected as orphans
         load.add_pods(options.pods)
         load.add_databases(range(1, options.workloads))
-        load.add_databases(range(options.workloads, int(options.workloads * (1 + _UNPROTECTED_SHARE))), labels={})
+        unprotected = max(int(options.workloads * _UNPROTECTED_SHARE), options.runs + 1)
+        load.add_databases(range(options.workloads, options.workloads + unprotected), labels={})
+        swaps = pairwise(map(load.name_database, count(options.workloads - 1)))
         wait_for(lambda: len(read_status(sandbox).protected) == options.workloads, "all workloads in the status")
         print(f"{options.workloads} protected, during the first dry runs", flush=True)
         print(f"  the leader: {measure_leader(sandbox, options.seconds)}", flush=True)
-        time_commands(User(sandbox), 1)
-        measure_at_rest(sandbox, options.workloads, options)
+        time_commands(User(sandbox), 1, swaps)
+        measure_at_rest(sandbox, options.workloads, options, swaps)
         if read_status(sandbox).token != term:
             sys.exit("commands: the leader changed without a fault")
 

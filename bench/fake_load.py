@@ -76,6 +76,10 @@ class FakeLoad:
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda number: self._add_database(number, labels), numbers))
 
+    def name_database(self, number: int) -> str:
+        """Return its name for hamgr's commands."""
+        return f"{_choose_namespace(number)}/deployment/db-{number}"
+
     def _add_database(self, number: int, labels: Obj) -> None:
         name, namespace, node = f"db-{number}", _choose_namespace(number), self._choose_node(number)
         common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": "fake"}, {"storage": "10Gi"}
