@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-import structlog
+from hamgr.lazy_log import LazyLog
 
 OVERTIME_S = 1.0
 """How much longer than its time-out a program can live when its caller is frozen."""
@@ -30,7 +30,7 @@ _CHUNK_BYTES = 16 * 1024
 _LOOK_EVERY_S = 0.1
 _DYING_S = 2.0
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 def always() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import cache
 
 MASK = "***"
 NO_SECRETS = frozenset({"", "true", "false", "null", "none", "yes", "no", MASK})
@@ -40,35 +41,32 @@ def _match_option(programs: str, option: str) -> str:
     return rf"""\b(?:{programs})(?=[\s"',\\])[^\n;|&]{{0,300}}?{_START}{option}(?!-){_WORD}"""
 
 
-_FORMS = tuple(
-    re.compile(form)
-    for form in (
-        r"(?s)(?P<secret>-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z))",
-        r"\b(?i:Bearer|Basic)\s+(?![a-z]+\b(?![=+/_~-]))(?P<secret>[A-Za-z0-9._~+/=-]{8,})",
-        r"\b(?P<secret>eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(?:\.[A-Za-z0-9_-]*)?)",  # a JSON web token
-        r"""://[^\s:/@]{0,99}:(?P<secret>[^\s/"]{1,999})@""",
-        r"\w:(?P<secret>[^\s:]{1,999})@(?:tcp[46]?|unix)\(",  # Go's MySQL driver
-        r"""[?&](?i:key|sig|signature|auth|code)=(?P<secret>[^\s&"'\\]+)""",
-        (
-            r"(?:hooks\.slack\.com/|discord(?:app)?\.com/api/webhooks/|webhook\.office\.com/|hc-ping\.com/"
-            r"""|api\.telegram\.org/bot)(?P<secret>[^\s"'\\]+)"""
-        ),
-        rf"(?i)IDENTIFIED\s+(?:(?:WITH|VIA)\s+\w+\s+)?(?:BY|AS|USING)\s+(?:PASSWORD\s+)?(?P<secret>{_QUOTED})",
-        rf"(?:\bPASSWORD\s+|(?i:\bpassword\(|\b(?:with|encrypted|login) password\s+))(?P<secret>{_QUOTED})",
-        rf"(?i)--(?:[a-z-]{{0,40}}(?:password|passwd|token|secret)|pass|(?:api|secret|access)-key){_GAP}(?!-){_WORD}",
-        rf"\b(?:requirepass|masterauth){_GAP}(?!-|(?:is|to|was|and|or|in)\b){_WORD}",
-        r"temporary password is generated for \S+: (?P<secret>\S+)",  # mysqld --initialize
-        rf"\.auth\(\s*(?:{_QUOTED})\s*,\s*(?P<secret>{_QUOTED})",  # MongoDB's shell
-        rf"(?i)\b(?:set)?user \S+ (?:on|off)\b[^\n>]{{0,300}}? >(?![ /&]){_WORD}",  # a rule of Redis's ACL
-        _match_option(r"mysql[a-z]*|mariadb(?:-[a-z]+)?|mariabackup|xtrabackup|mongo[a-z]*|sshpass", "-p"),
-        _match_option(r"mongo[a-z]*|sshpass|cqlsh|cypher-shell|login", f"-p{_GAP}"),
-        _match_option(r"(?:redis|valkey|keydb)-(?:cli|benchmark)", f"(?:-a|(?i:auth)){_GAP}"),
-        _match_option(r"sqlcmd|ipmitool|mosquitto_[ps]ub", f"-P(?:{_GAP})?"),
-        _match_option(r"ldap[a-z]+", f"-w{_GAP}"),
-        _match_option(r"curl", rf"""(?:-u|--user)(?:{_GAP}|=)?\\?["']?[^\s:"']{{0,99}}:"""),
-        # After any other program, -pX is a password unless it looks like -print, -port=80 or -p8080:80.
-        rf"""(?<![^\s"'\[,])-p(?![a-z-]*(?:[\s"'=,;:.)\]\\]|\Z)|[\d:.]+(?!\w)|/)(?=[^\s"']{{4}}){_WORD}""",
-    )
+_FORMS = (
+    r"(?s)(?P<secret>-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z))",
+    r"\b(?i:Bearer|Basic)\s+(?![a-z]+\b(?![=+/_~-]))(?P<secret>[A-Za-z0-9._~+/=-]{8,})",
+    r"\b(?P<secret>eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(?:\.[A-Za-z0-9_-]*)?)",  # a JSON web token
+    r"""://[^\s:/@]{0,99}:(?P<secret>[^\s/"]{1,999})@""",
+    r"\w:(?P<secret>[^\s:]{1,999})@(?:tcp[46]?|unix)\(",  # Go's MySQL driver
+    r"""[?&](?i:key|sig|signature|auth|code)=(?P<secret>[^\s&"'\\]+)""",
+    (
+        r"(?:hooks\.slack\.com/|discord(?:app)?\.com/api/webhooks/|webhook\.office\.com/|hc-ping\.com/"
+        r"""|api\.telegram\.org/bot)(?P<secret>[^\s"'\\]+)"""
+    ),
+    rf"(?i)IDENTIFIED\s+(?:(?:WITH|VIA)\s+\w+\s+)?(?:BY|AS|USING)\s+(?:PASSWORD\s+)?(?P<secret>{_QUOTED})",
+    rf"(?:\bPASSWORD\s+|(?i:\bpassword\(|\b(?:with|encrypted|login) password\s+))(?P<secret>{_QUOTED})",
+    rf"(?i)--(?:[a-z-]{{0,40}}(?:password|passwd|token|secret)|pass|(?:api|secret|access)-key){_GAP}(?!-){_WORD}",
+    rf"\b(?:requirepass|masterauth){_GAP}(?!-|(?:is|to|was|and|or|in)\b){_WORD}",
+    r"temporary password is generated for \S+: (?P<secret>\S+)",  # mysqld --initialize
+    rf"\.auth\(\s*(?:{_QUOTED})\s*,\s*(?P<secret>{_QUOTED})",  # MongoDB's shell
+    rf"(?i)\b(?:set)?user \S+ (?:on|off)\b[^\n>]{{0,300}}? >(?![ /&]){_WORD}",  # a rule of Redis's ACL
+    _match_option(r"mysql[a-z]*|mariadb(?:-[a-z]+)?|mariabackup|xtrabackup|mongo[a-z]*|sshpass", "-p"),
+    _match_option(r"mongo[a-z]*|sshpass|cqlsh|cypher-shell|login", f"-p{_GAP}"),
+    _match_option(r"(?:redis|valkey|keydb)-(?:cli|benchmark)", f"(?:-a|(?i:auth)){_GAP}"),
+    _match_option(r"sqlcmd|ipmitool|mosquitto_[ps]ub", f"-P(?:{_GAP})?"),
+    _match_option(r"ldap[a-z]+", f"-w{_GAP}"),
+    _match_option(r"curl", rf"""(?:-u|--user)(?:{_GAP}|=)?\\?["']?[^\s:"']{{0,99}}:"""),
+    # After any other program, -pX is a password unless it looks like -print, -port=80 or -p8080:80.
+    rf"""(?<![^\s"'\[,])-p(?![a-z-]*(?:[\s"'=,;:.)\]\\]|\Z)|[\d:.]+(?!\w)|/)(?=[^\s"']{{4}}){_WORD}""",
 )
 
 # The kubelet quotes a probe's command as `command "..." timed out` up to 1.30, and later as `command timed out: "..."
@@ -82,8 +80,16 @@ _COMMANDS = (
 )
 
 
+@cache
+def _compile_forms() -> tuple[re.Pattern[str], ...]:
+    """Most commands import this module and never search for a secret."""
+    return tuple(map(re.compile, _FORMS))
+
+
 def drop_commands(text: str) -> str:
     """Remove the commands of probes and hooks from a kubelet's message."""
+    if "command" not in text and "lifecycle hook" not in text:  # each form in `_COMMANDS` has one of these
+        return text
     for form, instead in _COMMANDS:
         text = form.sub(instead, text)
     return text
@@ -92,7 +98,7 @@ def drop_commands(text: str) -> str:
 def find_secrets(text: str) -> Iterator[tuple[int, int]]:
     """Yield where each secret starts and ends, without its quotes. The spans may overlap."""
     pairs = (pair for pair in _PAIR.finditer(text) if not _is_harmless_pair(pair))
-    for found in (*pairs, *(each for form in _FORMS for each in form.finditer(text))):
+    for found in (*pairs, *(each for form in _compile_forms() for each in form.finditer(text))):
         start, end = found.span("secret")
         if quote := re.match(r"""\\?["']""", found["secret"]):
             start, end = start + quote.end(), end - quote.end()

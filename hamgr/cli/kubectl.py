@@ -6,6 +6,7 @@ hamgrd pod. Users who may do neither can read what the leader has published in a
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -14,7 +15,7 @@ from functools import cache, partial
 from pathlib import Path
 from urllib.parse import quote
 
-from hamgr.api.published import FIELD
+from hamgr.api.exits import Exit
 from hamgr.cli.connection import (
     ENV_CLUSTER,
     Target,
@@ -24,15 +25,16 @@ from hamgr.cli.connection import (
 from hamgr.cli.exits import CommandError
 from hamgr.cli.group import NEEDS_WSL, complain, run
 from hamgr.cli.kubectl_words import is_count
-from hamgr.cli.published import read_published
-from hamgr.cli.tunnel import Tunnel, find_relay_pods
-from hamgr.cluster.profile_choice import LIGHT, fetch_secret, list_clusters, read_choice
 from hamgr.kube.connection import KubeConfig
-from hamgr.kube.errors import Forbidden, KubeError, NotFound
-from hamgr.kube.gateway import Kube
 from hamgr.kube.install import DEFAULT_NAMESPACE, Install, find_install, read_cluster_name
-from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER, POD
-from hamgr.store.store import Store
+lazy from hamgr.api.published import FIELD
+lazy from hamgr.cli.published import read_published
+lazy from hamgr.cli.tunnel import Tunnel, find_relay_pods
+lazy from hamgr.cluster.profile_choice import LIGHT, fetch_secret, list_clusters, read_choice
+lazy from hamgr.kube.errors import Forbidden, KubeError, NotFound
+lazy from hamgr.kube.gateway import Kube
+lazy from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER, POD
+lazy from hamgr.store.store import Store
 
 NAMESPACE = DEFAULT_NAMESPACE
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
@@ -47,12 +49,19 @@ history, -n NUMBER is the number of entries.
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run a command; returns its exit code (docs/reference/cli.md)."""
-    from hamgr.api.exits import Exit
+    gc.disable()  # nothing that is imported is garbage: the command itself runs with it (`LazyGroup.get_command`)
+    try:
+        return _run_plugin(list(sys.argv[1:] if argv is None else argv))
+    finally:
+        gc.freeze()
+        gc.enable()
 
+
+def _run_plugin(arguments: list[str]) -> int:
     if sys.platform == "win32":
         return complain(NEEDS_WSL, Exit.UNAVAILABLE)
     try:
-        given, rest = parted(list(sys.argv[1:] if argv is None else argv))
+        given, rest = parted(arguments)
     except ValueError as error:
         return complain(str(error), Exit.USAGE)
     if rest[:1] in ([], ["--help"], ["-h"], ["--help-all"]):

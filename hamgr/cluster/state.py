@@ -11,8 +11,6 @@ from dataclasses import replace
 from operator import attrgetter
 from typing import Any, TypeGuard
 
-import structlog
-
 from hamgr.api.events import Event
 from hamgr.api.published import DOWNTIMES
 from hamgr.cib import history
@@ -30,6 +28,7 @@ from hamgr.cluster.records import Records
 from hamgr.cluster.removal import leaving
 from hamgr.cluster.storage_times import STORAGE_TIMES, Samples, read_samples
 from hamgr.cluster.stored_map import StoredMap
+from hamgr.lazy_log import LazyLog
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER
@@ -54,7 +53,7 @@ TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal p
 _BATCH = 100  # keys a transaction, below etcd's limit
 _BATCH_BYTES = 1_000_000  # etcd takes 1.5 MB
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class WriteQueue:

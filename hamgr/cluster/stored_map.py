@@ -6,12 +6,11 @@ from collections.abc import Callable, KeysView, Mapping
 from dataclasses import asdict
 from typing import Any
 
-import structlog
-
 from hamgr.cib.typed import parse_value
+from hamgr.lazy_log import LazyLog
 from hamgr.store.values import Json, decode, encode
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class StoredMap:

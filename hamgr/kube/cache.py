@@ -16,8 +16,6 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-import structlog
-
 from hamgr.backoff import doubled
 from hamgr.kube.attach_times import note_attach_time
 from hamgr.kube.attachers import is_attacher
@@ -49,6 +47,7 @@ from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attached_pv, claims_of, find_bound_pv
 from hamgr.kube.workloads import find_parent
+from hamgr.lazy_log import LazyLog
 
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
 """Called as (kind, type, object, old) with type ADDED, MODIFIED or DELETED, from the thread that watches the kind."""
@@ -75,7 +74,7 @@ _INDEXES: Mapping[Kind, Callable[[Obj], str]] = {
     VOLUME_ATTACHMENT: attached_pv,
 }
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 @dataclass(frozen=True, slots=True)

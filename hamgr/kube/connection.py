@@ -23,6 +23,7 @@ from urllib.parse import urlsplit
 
 from hamgr.kube.errors import BadConfiguration, Unauthorized, Unavailable
 from hamgr.kube.kubeconfig_fields import IMPERSONATION, list_impersonation_headers, translate_cluster, translate_user
+from hamgr.lazy_library import defer_imports_of
 
 if TYPE_CHECKING:
     from hamgr.kube.kubeconfig import Context
@@ -169,8 +170,9 @@ def _await_credentials(future: Future[None], timeout_s: float) -> None:
 
 def _load(config: KubeConfig, *, is_refused: bool = False) -> tuple[Any, Any]:
     """is_refused: the last credentials have failed, so a plugin is run again."""
-    from kubernetes.client.configuration import Configuration  # 0.2 s: only for those who speak to Kubernetes
-    from kubernetes.client.rest import RESTClientObject
+    with defer_imports_of("kubernetes"):
+        from kubernetes.client.configuration import Configuration
+        from kubernetes.client.rest import RESTClientObject
     from urllib3.exceptions import InsecureRequestWarning
 
     from hamgr.tls import relax_urllib3
@@ -252,8 +254,9 @@ def _source(config: KubeConfig) -> Path | None:
 
 
 def _fill(settings: Any, source: Path | None, context: str, *, is_refused: bool) -> None:
-    from kubernetes.config.incluster_config import load_incluster_config
-    from kubernetes.config.kube_config import load_kube_config_from_dict
+    with defer_imports_of("kubernetes"):
+        from kubernetes.config.incluster_config import load_incluster_config
+        from kubernetes.config.kube_config import load_kube_config_from_dict
 
     from hamgr.kube.credential_plugin import fetch_credentials
     from hamgr.kube.proxies import choose_proxy

@@ -8,12 +8,11 @@ from contextlib import suppress
 from math import inf
 from typing import Any
 
-import structlog
-
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.objects import Obj
 from hamgr.kubestore.timing import LONGEST_DELAY_S, Delays, ExpiryClock
+from hamgr.lazy_log import LazyLog
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreAuthError, StoreClosed, StoreConfigError, StoreUnavailable
 
@@ -24,7 +23,7 @@ _PATIENCE_S = 8.0  # beyond a call's budget, while the API server is slow but an
 _REFUSAL_S = 3.0  # the delay that a failed request counts as: its repeats may fail too
 _LONGEST_PAUSE_S = 60.0
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class NoAnswer(Exception):

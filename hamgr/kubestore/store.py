@@ -15,8 +15,6 @@ from functools import partial
 from math import inf
 from types import MappingProxyType
 
-import structlog
-
 from hamgr.clock import boottime
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
@@ -24,6 +22,7 @@ from hamgr.kube.objects import SECRET, Obj, revision_of, uid_of
 from hamgr.kubestore.api import Api, NoAnswer
 from hamgr.kubestore.leases import GRACE_S, Leases
 from hamgr.kubestore.rows import KEPT, STATE_BYTES, Row, Rows, fit, unpack
+from hamgr.lazy_log import LazyLog
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import LeaseLost, StoreError, StoreFull, StoreUnavailable
 from hamgr.store.format import FORMAT
@@ -41,7 +40,7 @@ _VERDICT_LASTS_S = 10.0
 _ABSENT = Row("", 0, 0, 0)
 _REUSES_FROM = ContextVar("reuses_from", default=inf)  # when this thread entered `reusing_reads`
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 def name_secret(cluster: str) -> str:

@@ -14,15 +14,14 @@ from dataclasses import dataclass
 from math import inf
 from typing import Protocol
 
-import structlog
-
+from hamgr.lazy_log import LazyLog
 from hamgr.store.errors import StoreError
 from hamgr.store.values import Snapshot
 
 _MOST = 100  # prefixes a request; etcd's default limit is 128
 _LATER = 1.05  # so that a read which is made as often anyway comes first
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class Reader(Protocol):

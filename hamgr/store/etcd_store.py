@@ -9,9 +9,8 @@ from math import inf
 from types import MappingProxyType
 from typing import Any
 
-import structlog
-
 from hamgr.clock import boottime
+from hamgr.lazy_log import LazyLog
 from hamgr.store.checks import Checks
 from hamgr.store.config import StoreConfig
 from hamgr.store.connection import END_S, Connection, keep_alive, read_prefixes
@@ -21,7 +20,7 @@ from hamgr.store.store import Leased, Store, TxnResult, check_size
 from hamgr.store.values import Entry, Json, Snapshot, encode, entry_of
 from hamgr.store.watch import OnChange, Watch
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class EtcdStore(Store):

@@ -12,8 +12,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-import structlog
-
+from hamgr.lazy_log import LazyLog
 from hamgr.store.checks import Check, Checks, Reader
 from hamgr.store.connection import Connection, StreamEnded, WatchRefused, is_token_void
 from hamgr.store.errors import StoreClosed, StoreError
@@ -22,7 +21,7 @@ from hamgr.store.watch import OnChange, Watch
 
 RETRY_S = 0.2
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class EtcdWatch(Watch):

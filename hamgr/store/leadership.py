@@ -20,10 +20,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-import structlog
-
 from hamgr.batching import BatchedReads
 from hamgr.clock import boottime, next_tick
+from hamgr.lazy_log import LazyLog
 from hamgr.store.errors import CompareFailed, Deposed, LeaseLost, StoreError
 from hamgr.store.store import Leased, Store, TxnResult
 from hamgr.store.values import Change, Entry, Json
@@ -42,7 +41,7 @@ LAST_LOOK_S = 1.0
 _LATE_S = 0.05
 _BATCH_S = 0.05
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 @dataclass(frozen=True, slots=True)

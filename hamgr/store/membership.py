@@ -16,10 +16,9 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
-import structlog
-
 from hamgr.cib.typed import checked
 from hamgr.clock import boottime, is_date, next_tick
+from hamgr.lazy_log import LazyLog
 from hamgr.store.errors import DuplicateMember, LeaseLost, StoreError, StoreUnavailable
 from hamgr.store.store import Leased, Store
 from hamgr.store.values import Entry, Snapshot
@@ -33,7 +32,7 @@ DEFAULT_TTL_S = 5
 RENEWALS_PER_TTL = 5
 POLL_S = 0.1
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 def process_identity(proc: Path = Path("/proc/self")) -> str:

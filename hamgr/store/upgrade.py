@@ -37,11 +37,13 @@ _DAMAGED = (KeyError, TypeError, ValueError, AttributeError)  # raised for a rec
 
 def drop_quoted_commands(value: Any) -> Any:
     """Versions up to 0.7 stored a kubelet's messages whole. They can quote a probe's command with a password."""
-    if isinstance(value, Mapping):
-        return {key: drop_quoted_commands(each) for key, each in value.items()}
+    if isinstance(value, str):
+        return drop_commands(value)
     if isinstance(value, list):
         return [drop_quoted_commands(each) for each in value]
-    return drop_commands(value) if isinstance(value, str) else value
+    if isinstance(value, Mapping):
+        return {key: drop_quoted_commands(each) for key, each in value.items()}
+    return value
 
 
 def parse_status(value: Json) -> StatusDoc:

@@ -5,13 +5,12 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Sequence
 
-import structlog
-
+from hamgr.lazy_log import LazyLog
 from hamgr.store.values import Change, Entry, Snapshot
 
 OnChange = Callable[[Sequence[Change], int], None]
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class Watch:

@@ -6,12 +6,11 @@ import threading
 from collections.abc import Sequence
 from itertools import accumulate
 
-import structlog
-
 from hamgr.fencing.fencer.level_table import spec_of
 from hamgr.fencing.fencer.reasons import SICK_NODE
 from hamgr.fencing.fencer.record_json import read_record
 from hamgr.fencing.fencer.records import FenceRecord, NotOurs, Outcome
+from hamgr.lazy_log import LazyLog
 from hamgr.store import Deposed, Leadership, Snapshot, Store
 from hamgr.store.retention import choose_evictions
 from hamgr.store.upgrade import drop_quoted_commands
@@ -24,7 +23,7 @@ _KEPT_DISKS = 500  # of all together: every new leader reads them, and keeps the
 MOVES_WINDOW_S = 3600.0
 _COUNTED_S = 86_400.0  # far above any sensible fence-loop-interval
 
-log = structlog.get_logger(__name__)
+log = LazyLog(__name__)
 
 
 class EtcdRecords:
