@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from hamgr.api.status import Finding
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import Obj, name_of
 from hamgr.kube.volumes import (
     Claim,
@@ -23,8 +24,10 @@ RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy
 
 def doubled_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]], pvs: Iterable[Obj]) -> Iterator[Finding]:
     """One disk under two PersistentVolumes: Kubernetes takes them for two."""
+    handles = {csi_source(pv).get("volumeHandle") for _, pv in claims.values() if pv is not None}
+    alike = (pv for pv in pvs if csi_source(pv).get("volumeHandle") in handles)
     names: dict[tuple[str, str], list[str]] = {}
-    for volume in filter(None, map(read_volume, pvs)):
+    for volume in filter(None, map(read_volume, alike)):
         names.setdefault((volume.driver, volume.handle), []).append(volume.pv)
     for claim, (_, pv) in claims.items():
         if pv is None or (own := read_volume(pv)) is None:

@@ -44,7 +44,8 @@ def judge_candidates(
     most: int | None = None,
 ) -> tuple[Candidate, ...]:
     """shared: what the checks of the cluster have found. most: how many are judged; the others are only named."""
-    checked = [_check_alone(facts, each) for each in workloads[:most]]
+    protected = [(each, set(_list_nodes(each))) for each in facts.protected_workloads]
+    checked = [_check_alone(facts, each, protected) for each in workloads[:most]]
     dry_runs = at_once(rehearse, (subjects for subjects, _ in checked))
     candidates = []
     for workload, (_, own), rehearsed in zip(workloads, checked, dry_runs, strict=False):
@@ -90,11 +91,16 @@ def report_unknowns(facts: Facts, subjects: Sequence[Subject]) -> CheckResult:
     return CheckResult("bound claims and a scheduled pod", tuple(found), "" if claims else "it has no claim")
 
 
-def _check_alone(facts: Facts, workload: Workload) -> tuple[list[Subject], list[Finding]]:
-    """Only the protected workloads of its nodes compete with it for room, so each candidate gets a new forecast."""
-    nodes = set(_list_nodes(workload))
-    neighbors = (each for each in facts.protected_workloads if nodes.intersection(_list_nodes(each)))
-    facts = replace(facts, judge=replace(facts.judge), protected_workloads=[*neighbors, workload])
+def _check_alone(
+    facts: Facts, workload: Workload, protected: Sequence[tuple[Workload, set[str]]]
+) -> tuple[list[Subject], list[Finding]]:
+    """Only the protected workloads of its nodes compete with it for room, so each candidate gets a new forecast.
+
+    protected: each with its nodes.
+    """
+    nodes = _list_nodes(workload)
+    neighbors = (each for each, own in protected if not own.isdisjoint(nodes))
+    facts = replace(facts, judge=facts.judge.with_new_forecast(), protected_workloads=[*neighbors, workload])
     subjects = [each for each in facts.protected if each.id == workload.id]
     found = [finding for check in FAILOVER_CHECKS for finding in check.run(facts)]
     return subjects, [*found, *report_unknowns(facts, subjects).findings]

@@ -10,7 +10,7 @@ from hamgr.api.status import Finding
 from hamgr.cib.instances import base_of
 from hamgr.cluster.disk_findings import attached_twice, doubled_disks, reclaim_policies
 from hamgr.doctor.facts import Facts
-from hamgr.kube.objects import PV, PVC, VOLUME_ATTACHMENT
+from hamgr.kube.objects import PV, PVC, VOLUME_ATTACHMENT, name_of
 from hamgr.kube.occupants import parse_amounts
 
 
@@ -24,9 +24,10 @@ def check_protected_disks(facts: Facts) -> Iterator[Finding]:
     }
     if disks:
         yield from doubled_disks(disks, cache.list(PV))
-        attachments = cache.list(VOLUME_ATTACHMENT)
-        for subject in facts.protected if any(attached_twice(disks, attachments)) else ():
+        for subject in facts.protected:
             own = {(subject.namespace, claim): disks[subject.namespace, claim] for claim in subject.volumes}
+            names = {name_of(pv) for pv in subject.volumes.values()}
+            attachments = (each for name in names for each in cache.indexed(VOLUME_ATTACHMENT, name))
             yield from (replace(each, resource=subject.id) for each in attached_twice(own, attachments))
         yield from reclaim_policies(disks)
 

@@ -74,6 +74,13 @@ class Fenceability:
     _writers: dict[str, ClaimWriters] = field(default_factory=dict, init=False, repr=False)
     _destinations: dict[tuple[str, str], Destinations] = field(default_factory=dict, init=False, repr=False)
 
+    def with_new_forecast(self) -> Fenceability:
+        """Return a judge of the same moment that has reserved no room. It shares the indexes of the pods."""
+        other = replace(self)
+        shared = ("_writers", "_by_namespace", "_users", "_unfinished", "_pods_of_controllers")
+        vars(other).update({name: getattr(self, name) for name in shared})
+        return other
+
     def list_power_levels(self, node: str) -> tuple[LevelConfig, ...]:
         """Return the node's levels that end all of its pods without an operator."""
         levels = provable.list_automatic_levels(self.config, node)
