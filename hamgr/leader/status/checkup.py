@@ -40,6 +40,7 @@ from hamgr.store.shared import StoredRecord
 
 _CHEAP_S = 0.05  # of CPU; such checks are repeated for every status
 _SHARE = 0.01  # of a processor, for costlier ones
+_SHARE_FOR_NEW = 0.1  # while a new workload waits for its first checks
 _NODES_SHOWN, _NODES_SHOWN_IN_ALL = 12, 1200
 _OF_PLACEMENT = ("no-failover", "no-second-node", "no-room")
 
@@ -90,6 +91,8 @@ class Checkup:
         )
         self._result: _Result | None = None
         self._valid_until = -inf
+        self._valid_for_new_until = inf
+        self.cost_s = 0.0  # of CPU, for the checks in the last status, if they are too costly to be repeated for each
         self._has_news = False
         self.is_pending = False  # whether the last status says of something that it is not checked yet
         self.rehearsals: Rehearsals | None = None
@@ -114,13 +117,14 @@ class Checkup:
             code, text, level = self._events.news.popleft()
             self._recorder.emit(code, text, level=level)
         has_news, self._has_news = self._has_news, False
-        return has_news
+        return has_news or (self.is_pending and self._is_due_for_new_workload())
 
     def prepare(self, *, is_failing_over: bool, is_settled: bool = True) -> Callable[[StatusDoc], StatusDoc]:
         """Note the leader's state. Return the function that adds the findings, in another thread.
 
         is_settled: this leader knows where its resources could go. Until then, the last leader's obstacles stand.
         """
+        self.cost_s = 0.0
         self._inherited = [] if is_settled else self._inherited
         cluster, is_known = self._cluster, self._catalog is None or self._catalog.is_complete
         if self.rehearsals is None or cluster.file is None or not is_known:
@@ -155,7 +159,12 @@ class Checkup:
         self._result = _check(replace(facts, alone=set(_list_lone_primaries(status)), primaries=primaries))
         self.rehearsals.follow(self._result.facts)
         took_s = time.thread_time() - began
-        self._valid_until = -inf if took_s < _CHEAP_S else self._clock() + took_s / _SHARE
+        if took_s < _CHEAP_S:
+            self._valid_until, self._valid_for_new_until = -inf, inf
+        else:
+            self.cost_s = took_s
+            self._valid_until = self._clock() + took_s / _SHARE
+            self._valid_for_new_until = self._clock() + took_s / _SHARE_FOR_NEW
         return self._add_findings(status)
 
     def _add_findings(self, status: StatusDoc) -> StatusDoc:
@@ -182,7 +191,14 @@ class Checkup:
         if self._valid_until == -inf or self._result is None or self.rehearsals is None:
             return True
         is_outdated = self._clock() >= self._valid_until or self._result.facts.survey != self.rehearsals.survey
-        return is_outdated and not is_failing_over
+        return not is_failing_over and (is_outdated or self._is_due_for_new_workload())
+
+    def _is_due_for_new_workload(self) -> bool:
+        """`hamgr protect` waits for its verdict, and its dry runs begin only after the checks."""
+        if self._catalog is None or self._result is None or self._clock() < self._valid_for_new_until:
+            return False
+        known = {each.id for each in self._result.facts.protected_workloads}
+        return any(each.id not in known for each in self._catalog.list_workloads())
 
 
 def _check(facts: Facts) -> _Result:

@@ -213,6 +213,8 @@ class Reporter:
         if self._expedited > self._begun:
             return True
         since, took_s = self._clock() - self._at, sum(self._costs_s)
+        if self._checkup is not None:  # costly checks keep to a share of their own
+            took_s -= self._checkup.cost_s
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
         if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share, self._store_delay_s() / _SHARE_OF_WRITES):
             return True

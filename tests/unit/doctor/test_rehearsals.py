@@ -1,5 +1,8 @@
 """Dry runs and image pulls: what they may conclude, and what they cost."""
 
+from itertools import count
+from types import SimpleNamespace
+
 import pytest
 from fixtures.checked_world import ADOPTED_MODE, CheckedWorld
 
@@ -11,6 +14,7 @@ from hamgr.doctor.next_pod import draft_next_pod
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.webhooks import POLICY
+from hamgr.leader.status import checkup
 from hamgr.leader.status.rehearsals import REQUESTS_PER_S, Budget
 
 FORBIDDEN = 'pods "db-1" is forbidden: '
@@ -283,3 +287,23 @@ def test_a_change_of_rights_repeats_even_costly_checks_at_once():
     world.checkup._valid_until = world.time + 60
     world.checkup.rehearsals.run_once()
     assert warns_of_attacher(world.checkup.prepare(is_failing_over=False)(draft))
+
+
+@pytest.mark.parametrize("is_failing_over", [False, True])
+def test_a_new_workload_does_not_wait_for_the_usual_pause_of_costly_checks(monkeypatch, is_failing_over):
+    monkeypatch.setattr(checkup, "time", SimpleNamespace(thread_time=count(0.0, 0.5).__next__))
+    world = CheckedWorld().start()
+    world.settle()
+    world.labelled.put(DEPLOYMENT, world.deployment | {"metadata": world.deployment["metadata"] | {"name": "new"}})
+
+    def is_checked_after(seconds):
+        world.time += seconds
+        world.checkup.prepare(is_failing_over=is_failing_over)(world._draft())
+        return world.checkup.cost_s > 0
+
+    assert not is_checked_after(1)
+    assert not world.checkup.advance()
+    world.time += 5
+    assert world.checkup.advance()
+    assert is_checked_after(0) is not is_failing_over
+    assert not is_checked_after(10)
