@@ -314,15 +314,27 @@ def some_of(names: Sequence[str]) -> str:
 
 
 def shorten(findings: Iterable[Finding], most: int) -> list[Finding]:
-    """Return the first findings of each code, and in place of the others one that counts them."""
+    """Return the first findings of each code, and in place of the others one that counts them.
+
+    The findings may have been shortened before.
+    """
     kinds: dict[tuple[str, str], list[Finding]] = {}
     for finding in findings:
         kinds.setdefault((finding.code, finding.severity), []).append(finding)
     kept = []
     for (code, severity), found in kinds.items():
-        is_long = len(found) > most + 1
-        kept += [*found[:most], Finding(code, f"and {len(found) - most} more like it", severity)] if is_long else found
+        if len(found) > most + 1:
+            more = sum(map(count_merged, found[most:]))
+            kept += [*found[:most], Finding(code, f"and {more} more like it", severity)]
+        else:
+            kept += found
     return kept
+
+
+def count_merged(finding: Finding) -> int:
+    """Return for how many findings it stands, after `shorten`."""
+    number = finding.text.removeprefix("and ").removesuffix(" more like it")
+    return int(number) if number.isdecimal() else 1
 
 
 def by_severity(findings: Iterable[Finding]) -> tuple[Finding, ...]:

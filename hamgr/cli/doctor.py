@@ -13,7 +13,7 @@ from hamgr.api.codes import YES, look_up
 from hamgr.api.exits import Exit
 from hamgr.api.part_names import reword
 from hamgr.api.requests import Candidate, CheckResult, Diagnose, Diagnosis
-from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten
+from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, count_merged, shorten
 from hamgr.api.verdict import Verdict, Verdicts, is_obstacle, judge
 from hamgr.api.wire import to_value
 from hamgr.cli.absence import Absence, find_pod_problems, open_preview, open_running_store
@@ -28,8 +28,7 @@ from hamgr.cli.own_checks import rehearse_as_caller
 from hamgr.cli.render.diagnosis import render_candidates, render_diagnosis, render_verdicts
 from hamgr.cli.render.short_doctor import (
     count_checks,
-    is_correctable,
-    list_corrections,
+    list_overview,
     list_problems,
     select_for_candidate,
     state_verdicts,
@@ -66,9 +65,10 @@ def _check_state(status: StatusDoc, verdicts: Iterable[Verdict], known: Diagnosi
     seen = {(each.code, each.resource) for each in known.findings} | {("no-configuration", "")}
     reasons = dict.fromkeys(reason for verdict in verdicts for reason in verdict.reasons)
     found = (each for each in dict.fromkeys((*status.found, *reasons)) if (each.code, each.resource) not in seen)
-    return CheckResult(
-        "current state", tuple(shorten((_grade(each, is_reason=each in reasons) for each in found), MOST_OF_A_KIND))
-    )
+    graded = (_grade(each, is_reason=each in reasons) for each in found)
+    counted = {(each.code, each.severity) for each in known.findings if count_merged(each) > 1}
+    new = (each for each in graded if (each.code, each.severity) not in counted)
+    return CheckResult("current state", tuple(shorten(new, MOST_OF_A_KIND)))
 
 
 def _grade(finding: Finding, *, is_reason: bool = False) -> Finding:
@@ -175,7 +175,7 @@ def _render_short(report: _Report, where: Target, values: Mapping[str, object] |
         yield f"{count_checks(diagnosis)} {describe_missing_values(where, values)}".rstrip()
     elif report.is_installed is False:
         yield from state_verdicts({each.workload: judge(each.findings) for each in diagnosis.candidates}, "could")
-        yield from list_problems((*diagnosis.findings, *of_candidates))
+        yield from list_problems((*diagnosis.findings, *of_candidates), is_overview=True)
         yield f"{report.conclusion} {count_checks(diagnosis)}"
         if values is not None:
             yield "Next: build the image as hamgr's README shows, and run `kubectl hamgr install --image NAME`."
@@ -193,11 +193,10 @@ def _list_results(report: _Report, of_candidates: Iterable[Finding]) -> Iterator
     if report.code != Exit.OK and all(each.answer == YES for each in verdicts.values()):
         yield "A check has FAILED: see the first problem below."
     yield from state_verdicts(verdicts) if verdicts else [_NOTHING_PROTECTED]
-    problems = list(list_problems((each for each in (*findings, *of_candidates) if not is_correctable(each)), subject))
+    problems = list(list_overview(findings, of_candidates, subject))
     is_drained = any("`kubectl uncordon " in line for line in problems)  # which is why a pod of hamgr has no node
     yield from (f"  ! {each}." for each in report.pods if not (is_drained and NO_NODE in each))
     yield from problems
-    yield from list_corrections(findings, subject)
 
 
 def _warn_of_context(where: Target) -> Iterator[str]:

@@ -38,6 +38,7 @@ __all__ = ["fetch", "fetch_checked", "status"]
 _HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
 _AGAIN_S = 0.1
 _QUIET_S = 3.0
+_MOST_CHECKED_PER_S = 8  # workloads; the leader sends no more requests than that for its dry runs
 _UNHEARD_S = 12.0  # a kubelet renews its Lease every ten seconds
 
 
@@ -125,13 +126,15 @@ def fetch_checked(
 ) -> StatusDoc:
     """Return the status once the leader has checked the wanted workloads and resources, or after that time.
 
+    It does not wait for more workloads than the leader could check in that time.
     notice: printed once if the wait takes more than a few seconds.
     """
     began = time.monotonic()
     while True:
         doc, waited_s = _fetch_after_handover(store)[0], time.monotonic() - began
         unknown = (each for each in (*doc.found, *doc.notices) if each.code in (NOT_CHECKED, NODE_UNHEARD))
-        if waited_s > patience_s or not any(is_wanted(each.resource) for each in unknown):
+        codes = [each.code for each in unknown if is_wanted(each.resource)]
+        if waited_s > patience_s or not codes or codes.count(NOT_CHECKED) > patience_s * _MOST_CHECKED_PER_S:
             return doc
         if notice and waited_s > _QUIET_S:
             click.echo(notice, err=True)

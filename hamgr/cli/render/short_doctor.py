@@ -8,7 +8,7 @@ from dataclasses import replace
 from hamgr.api.causes import merge_by_cause
 from hamgr.api.codes import ANSWERS, MOVING, NO, NOTICE, UNCHECKED, UNSURE, WAIT, YES, look_up
 from hamgr.api.requests import Candidate, Diagnosis
-from hamgr.api.status import WARNING, Finding, by_severity, shorten, some_of
+from hamgr.api.status import WARNING, Finding, by_severity, count_merged, shorten, some_of
 from hamgr.api.verdict import Verdict
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.problems import end_sentence, merge_drains, merge_maintenance
@@ -38,7 +38,7 @@ _HEADLINES = {
 }
 _RECLAIM = "deleting a database's claim also deletes its disk (reclaim policy Delete); see `hamgr doctor --full`"
 _GOOD_NEWS = "rehearsed-by-caller"
-_MOST_NOTICES = 3  # of one code
+_MOST_LISTED = 3  # problems of one code, or workloads to correct
 
 
 def state_verdicts(verdicts: Mapping[str, Verdict], can: str = "can") -> Iterator[str]:
@@ -53,8 +53,11 @@ def is_correctable(finding: Finding) -> bool:
     return finding.code in _HEADLINES and offers_patch(finding) and "/pvc/" not in finding.resource
 
 
-def list_problems(findings: Iterable[Finding], subject: str = "") -> Iterator[str]:
-    """Yield a line for each cause, the worst first. subject: a workload that needs no naming."""
+def list_problems(findings: Iterable[Finding], subject: str = "", *, is_overview: bool = False) -> Iterator[str]:
+    """Yield a line for each cause, the worst first.
+
+    subject: a workload that needs no naming. is_overview: of many obstacles with one code, only count the later ones.
+    """
     found = [each for each in merge_maintenance(by_severity(findings)) if each.code != _GOOD_NEWS]
     if any(each.code == "single-hamgrd" and each.resource for each in found):
         found = [each for each in found if each.code != "single-hamgrd" or each.resource]
@@ -62,7 +65,8 @@ def list_problems(findings: Iterable[Finding], subject: str = "") -> Iterator[st
     # The doctor makes every obstacle critical, and critical findings would not be merged with their cause.
     serious = [replace(each, severity=WARNING) for each in found if _is_serious(each)]
     notices = dict.fromkeys(_abridge(each, subject) for each in found if not _is_serious(each))
-    for each in (*merge_by_cause(merge_drains(serious)), *shorten(notices, _MOST_NOTICES)):
+    causes = merge_by_cause(merge_drains(serious))
+    for each in (*(shorten(causes, _MOST_LISTED) if is_overview else causes), *shorten(notices, _MOST_LISTED)):
         text = each.text.removeprefix(f"{subject} cannot fail over: ")
         yield f"  ! {escape_controls(end_sentence(text))}"
 
@@ -90,6 +94,21 @@ def list_corrections(findings: Iterable[Finding], subject: str = "") -> Iterator
     for name, found in by_workload.items():
         yield from list_problems(found, subject)
         yield f"  {_advise_correction(name, found)}"
+
+
+def list_overview(findings: Sequence[Finding], others: Iterable[Finding], subject: str = "") -> Iterator[str]:
+    """Yield the problems and then the corrections, a few of each kind. others: findings that get no correction."""
+    correctable = list(filter(is_correctable, findings))
+    codes = {each.code for each in correctable}
+    counts = [each for each in findings if each.code in codes and count_merged(each) > 1]
+    problems = (each for each in (*findings, *others) if not is_correctable(each) and each not in counts)
+    yield from list_problems(problems, subject, is_overview=True)
+
+    names = list(dict.fromkeys(each.resource for each in correctable))
+    left_out = set(names[_MOST_LISTED:]) if len(names) > _MOST_LISTED + 1 else set()
+    yield from list_corrections((each for each in correctable if each.resource not in left_out), subject)
+    if more := sum(each.resource in left_out for each in correctable) + sum(map(count_merged, counts)):
+        yield f"  ! and {more} more that `hamgr protect` corrects."
 
 
 def _advise_correction(name: str, found: Sequence[Finding]) -> str:

@@ -8,19 +8,34 @@ import pytest
 from click.testing import CliRunner
 from fixtures.checked_world import CheckedWorld
 from fixtures.terminal import pretend_terminal
+from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.api.codes import CODES
 from hamgr.api.incident import EndedSessions, Incident, Outage
-from hamgr.api.status import FenceStatus, Finding, NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
+from hamgr.api.requests import CheckResult, Diagnosis
+from hamgr.api.status import (
+    CRITICAL,
+    MOST_OF_A_KIND,
+    WARNING,
+    FenceStatus,
+    Finding,
+    NodeStatus,
+    ResourceStatus,
+    StatusDoc,
+    WorkloadStatus,
+    shorten,
+)
 from hamgr.cli import doctor
 from hamgr.cli.render.drill import Away, render_short_drill
 from hamgr.cli.render.protected import render_short_status
-from hamgr.cli.render.short_doctor import list_problems
+from hamgr.cli.render.short_doctor import list_overview, list_problems
 from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.screen import folded, wants_short_form
 from hamgr.cli.status_now import written
 from hamgr.fencing.advice import describe_wait_for_node
-from hamgr.kube.objects import NODE
+from hamgr.kube.objects import DEPLOYMENT, NODE
+from hamgr.protect.workloads.advice import advise
+from hamgr.protect.workloads.workload import Workload
 from hamgr.store.config import StoreConfig
 
 DB = "default/deployment/db"
@@ -250,3 +265,27 @@ def test_an_incident_asks_for_no_restart_of_clients_while_the_database_is_down()
 
 def test_a_measured_outage_in_maintenance_is_not_called_unknown():
     assert "not known" not in render_short_incident(replace(CRASH, unwatched=True), HEALTHY)
+
+
+def test_the_overview_of_many_workloads_shows_a_few_problems_of_each_kind_and_counts_the_others():
+    names = [f"default/deployment/db-{number}" for number in range(300)]
+    unsynced = (Finding("commits-unsynced", f"{name} has the setting {name}", resource=name) for name in names)
+    rolling = next(each for each in advise(make_rolling_workload(), "") if each.code == "rolling-update")
+    found = shorten((*unsynced, *(replace(rolling, resource=name) for name in names)), MOST_OF_A_KIND)
+    lines = list(list_overview(found, ()))
+    assert len(lines) == 11
+    assert lines[3] == "  ! and 297 more like it."
+    assert lines[-1] == "  ! and 297 more that `hamgr protect` corrects."
+
+
+def make_rolling_workload():
+    deployment = make_deployment("db", strategy="")[-1]
+    deployment["metadata"]["namespace"] = "default"
+    return Workload(DEPLOYMENT, deployment, ())
+
+
+@pytest.mark.parametrize(("severity", "repeated"), [(CRITICAL, 0), (WARNING, 10)])
+def test_the_doctor_repeats_what_a_check_has_counted_only_if_the_status_makes_it_worse(severity, repeated):
+    found = [Finding("unstartable", f"db-{number}", severity, resource=f"db-{number}") for number in range(30)]
+    known = Diagnosis((CheckResult("dry runs", tuple(shorten(found, MOST_OF_A_KIND))),))
+    assert len(doctor._check_state(HEALTHY.with_findings(found), (), known).findings) == repeated

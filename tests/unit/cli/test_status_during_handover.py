@@ -29,3 +29,12 @@ def test_a_long_wait_for_the_first_checks_is_announced_once(monkeypatch, capsys,
     monkeypatch.setattr(status, "time", SimpleNamespace(monotonic=lambda: next(clock), sleep=lambda _seconds: None))
     assert status.fetch_checked(None, "db".__eq__, 30, "waiting") is LED
     assert capsys.readouterr().err == printed
+
+
+def test_no_command_waits_for_more_first_checks_than_the_leader_can_make(monkeypatch):
+    backlog = LED.with_findings(Finding(NOT_CHECKED, "not checked yet", resource=f"db-{each}") for each in range(500))
+    answers = iter([(backlog, True), (backlog, True), (LED, True)])
+    monkeypatch.setattr(status, "fetch", lambda _store: next(answers))
+    monkeypatch.setattr(status, "time", SimpleNamespace(monotonic=lambda: 0.0, sleep=lambda _seconds: None))
+    assert status.fetch_checked(None) is backlog
+    assert status.fetch_checked(None, "db-7".__eq__) is LED
