@@ -151,7 +151,8 @@ def set_up(sandbox: Sandbox, profile: str) -> None:
     def is_whole() -> bool:
         status = read_status(sandbox)
         is_tainted = any(taints(sandbox.request("get", NODE.path(name))) for name in sandbox.node_names)
-        return status.members == len(sandbox.node_names) and not is_tainted
+        has_handed_over = status.leader != find_host(sandbox)  # a leader leaves the node of a database
+        return status.members == len(sandbox.node_names) and has_handed_over and not is_tainted
 
     apply_objects(sandbox, make_deployment("real"))
     values = f"profile={profile},etcd.size=1Gi,protectAllNamespaces=true,fencing.wait=1500ms"
@@ -167,8 +168,8 @@ def set_up(sandbox: Sandbox, profile: str) -> None:
 
 def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
     set_up(sandbox, options.profile)
-    term = read_status(sandbox).token
     measure_at_rest(sandbox, 1, options, pairwise(repeat(WORKLOAD)))
+    term = read_status(sandbox).token
     with FakeLoad(sandbox) as load:
         load.add_nodes(options.nodes)
         time.sleep(3)  # pods on a node that the controllers have not seen yet are collected as orphans
