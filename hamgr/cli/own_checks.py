@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
+from itertools import chain
 
 from hamgr.api.codes import COMMITS_UNSYNCED, DATA_UNSURE, LOSS_NOT_ACCEPTED, YES, look_up
 from hamgr.api.status import Finding
 from hamgr.cli.connection import Target
 from hamgr.doctor.next_pod import INCONCLUSIVE, rehearse_next_pod
+from hamgr.kube.at_once import at_once
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
@@ -23,13 +26,17 @@ def rehearse_as_caller(where: Target, known: Iterable[Finding]) -> list[Finding]
     """Return what the caller can add to hamgrd's findings. Without a kubeconfig, hamgrd's notices stand alone."""
     known = list(known)
     names = list(dict.fromkeys(each.resource for each in known if each.code in INCONCLUSIVE and "/" in each.resource))
-    found: list[Finding] = []
+    texts = {each.text for each in known}
+
+    def rehearse(kube: Kube, name: str) -> list[Finding]:
+        with suppress(KubeError):
+            return list(_rehearse(kube, name, texts))
+        return []
+
     if names:
         with suppress(KubeError), closing(Kube(where.kubernetes or KubeConfig())) as kube:
-            for name in names[:_MOST]:
-                with suppress(KubeError):
-                    found += _rehearse(kube.rehearse(), name, {each.text for each in known})
-    return found
+            return list(chain.from_iterable(at_once(partial(rehearse, kube.rehearse()), names[:_MOST])))
+    return []
 
 
 def _rehearse(kube: Kube, name: str, known_texts: set[str]) -> Iterator[Finding]:

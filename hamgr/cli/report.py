@@ -12,7 +12,8 @@ import socket
 import subprocess
 import tarfile
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
@@ -50,7 +51,7 @@ from hamgr.fencing.fencer.history import FENCES, records_of
 from hamgr.fencing.fencer.status_view import as_status
 from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, SECRET, STATEFUL_SET
+from hamgr.kube.objects import DEPLOYMENT, SECRET, STATEFUL_SET, Kind, Obj, name_of
 from hamgr.kube.quoted import find_passwords
 from hamgr.masking import READ, Mask, is_secret_name, secrets_in
 from hamgr.nesting import load_yaml
@@ -73,6 +74,7 @@ _JOURNAL_S = 30.0
 _LOGS_S = 5.0
 _SNAPSHOTS_S = 15.0
 _SECRET_S = 2.0
+_MOST_READ_SINGLY = 5  # workloads of a namespace
 _WORKLOAD_KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
 _ELSEWHERE = (TEMPLATES, CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
 """Keys of etcd that have files of their own in a report, are nobody's business, or are secret."""
@@ -177,15 +179,28 @@ def _list_secrets(kept: Sequence[Revision]) -> list[str]:
 def _read_workload_passwords(store: Store, connect: Callable[[], Kube]) -> set[str]:
     """Return the literal passwords of the protected workloads that can be read. Older releases stored them unmasked."""
     found: set[str] = set()
+    names: dict[tuple[Kind, str], set[str]] = defaultdict(set)
     with suppress(StoreError, CommandError, KubeError):
-        if workloads := published(store).protected:
+        for namespace, kind, name in (each.id.split("/") for each in published(store).protected):
+            if kind in _WORKLOAD_KINDS:
+                names[_WORKLOAD_KINDS[kind], namespace].add(name)
+        if names:
             with closing(connect()) as kube:
-                for namespace, kind, name in (each.id.split("/") for each in workloads):
-                    if kind in _WORKLOAD_KINDS:
-                        with suppress(NotFound, Forbidden):
-                            path = _WORKLOAD_KINDS[kind].path(name, namespace)
-                            found |= find_passwords(kube.get(path, timeout_s=_SECRET_S))
+                for place, own in names.items():
+                    for workload in _read_workloads(kube, *place, own):
+                        found |= find_passwords(workload)
     return found
+
+
+def _read_workloads(kube: Kube, kind: Kind, namespace: str, names: Collection[str]) -> Iterator[Obj]:
+    """Many are listed at once, if the user may do that. Raises KubeError."""
+    if len(names) > _MOST_READ_SINGLY:
+        with suppress(KubeError):
+            yield from (each for each in kube.list(kind.collection(namespace)).items if name_of(each) in names)
+            return
+    for name in sorted(names):
+        with suppress(NotFound, Forbidden):
+            yield kube.get(kind.path(name, namespace), timeout_s=_SECRET_S)
 
 
 def _documents(kept: Sequence[Revision]) -> list[Mapping[str, Any]]:
