@@ -14,7 +14,6 @@ from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.published import NothingPublished, PublishedStore
 from hamgr.cli.status import fetch
 from hamgr.doctor.own_pods import explain_own_pods
-from hamgr.doctor.preview import Preview
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.gateway import Kube
@@ -23,6 +22,7 @@ from hamgr.kube.namespaces import is_deleted
 from hamgr.store.errors import StoreError
 from hamgr.store.membership import MEMBERS
 from hamgr.store.store import Store
+lazy from hamgr.doctor.preview import Preview
 
 _JOIN_S = 2.0
 _NO_HAMGRD = "no hamgrd runs, so nothing fails over"

@@ -17,7 +17,6 @@ from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, count
 from hamgr.api.verdict import Verdict, Verdicts, is_obstacle, judge
 from hamgr.api.wire import to_value
 from hamgr.cli.absence import Absence, find_pod_problems, open_preview, open_running_store
-from hamgr.cli.cluster_file import read_cluster_file
 from hamgr.cli.connection import Target, open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.helm_values import describe_missing_values, fetch_values
@@ -37,6 +36,7 @@ from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
 from hamgr.doctor.own_pods import NO_NODE
+lazy from hamgr.cli.cluster_file import read_cluster_file
 
 DIAGNOSIS_S = 90.0
 BY_CALLER = "next pods, with your rights"

@@ -19,7 +19,6 @@ from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, Unprotec
 from hamgr.api.status import StatusDoc, WorkloadStatus, some_of
 from hamgr.api.verdict import Verdict, Verdicts
 from hamgr.cli.absence import Absence, open_preview, open_running_store
-from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, find_own_namespace, open_store, target
 from hamgr.cli.doctor import BY_CALLER, DIAGNOSIS_S
 from hamgr.cli.exits import CommandError
@@ -28,7 +27,6 @@ from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
-from hamgr.cli.printed_steps import render_patches
 from hamgr.cli.protect_all import list_plan, list_results, select_workloads
 from hamgr.cli.protect_fix import WRITE_PROBE_PRICE, Fix
 from hamgr.cli.protect_report import (
@@ -43,7 +41,6 @@ from hamgr.cli.render.short_doctor import list_corrections
 from hamgr.cli.restart_wait import list_pods
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
-from hamgr.fencing.fencer.unfence import list_tainted_nodes, unfence_by_order
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
@@ -57,6 +54,9 @@ from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNP
 from hamgr.resources.adoption.workload import Patch
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
+lazy from hamgr.cli.cbs_conversion import explain_conversions
+lazy from hamgr.cli.printed_steps import render_patches
+lazy from hamgr.fencing.fencer.unfence import list_tainted_nodes, unfence_by_order
 
 _NOTICE_S = 30.0
 _OFFER_RECREATE = (

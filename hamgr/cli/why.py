@@ -11,16 +11,13 @@ from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc, complete
 from hamgr.api.verdict import Verdict, Verdicts, reword_for_json
 from hamgr.cib.instances import base_of
-from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.live import read_live
 from hamgr.cli.name_check import find_workload, require_node, split_resource_and_node
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.render import protected
-from hamgr.cli.render import why as render
 from hamgr.cli.render.adopted import AdoptedView
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
@@ -28,17 +25,20 @@ from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.status import fetch_checked
 from hamgr.cli.typed_workload import get_typed, reword_typed
 from hamgr.cli.workload_names import AS_SERVER, find_parts
-from hamgr.nodes.fence_cost import describe_slow_storage
-from hamgr.resources.planner.preview import explain_node_rules, roles_of
-from hamgr.resources.planner.result import Wait
-from hamgr.resources.planner.stages import plan
-from hamgr.resources.planner.waits import explain_waits
-from hamgr.resources.scheduler.engine import run
-from hamgr.resources.scheduler.output import sentences
-from hamgr.resources.scheduler.output.explain import Account, Candidate, accounts
-from hamgr.resources.scheduler.state.constants import Variant
-from hamgr.resources.scheduler.state.working_set import WorkingSet
 from hamgr.store.store import Store
+lazy from hamgr.cib.roles import PROMOTED
+lazy from hamgr.cli.live import read_live
+lazy from hamgr.cli.render import why as render
+lazy from hamgr.nodes.fence_cost import describe_slow_storage
+lazy from hamgr.resources.planner.preview import explain_node_rules, roles_of
+lazy from hamgr.resources.planner.result import Wait
+lazy from hamgr.resources.planner.stages import plan
+lazy from hamgr.resources.planner.waits import explain_waits
+lazy from hamgr.resources.scheduler.engine import run
+lazy from hamgr.resources.scheduler.output import sentences
+lazy from hamgr.resources.scheduler.output.explain import Account, Candidate, accounts
+lazy from hamgr.resources.scheduler.state.constants import Variant
+lazy from hamgr.resources.scheduler.state.working_set import WorkingSet
 
 _CHECK_S = 3.0  # for the first check of a new workload
 # What can be done about a step that keeps a resource off a node; RESOURCE and NODE are filled in.

@@ -11,7 +11,6 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from hamgr.api.causes import list_warnings
 from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import StatusDoc, judge_health
-from hamgr.cli.change import difference
 from hamgr.cli.events import is_routine_scheduling
 from hamgr.cli.render.incident import list_interrupted, name_workloads, outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
@@ -21,6 +20,7 @@ from hamgr.store.revisions import Revision
 from hamgr.web.cluster_map import choose_badge, choose_readiness_badges, columns, rows
 from hamgr.web.drawing import drawn
 from hamgr.web.source import Record
+lazy from hamgr.cli.change import difference
 
 PAGES = (
     ("/", "Cluster"),

@@ -12,12 +12,12 @@ from hamgr.api.incidents import incidents
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
-from hamgr.cli.report import mask_for
 from hamgr.fencing.fencer.history import FENCES, records_of
 from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.eventlog import load_events
 from hamgr.store.revisions import Revision, history
 from hamgr.store.store import Store
+lazy from hamgr.cli.report import mask_for
 
 STATUS = "status"
 
