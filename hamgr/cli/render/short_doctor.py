@@ -108,7 +108,7 @@ def list_overview(findings: Sequence[Finding], others: Iterable[Finding], subjec
     left_out = set(names[_MOST_LISTED:]) if len(names) > _MOST_LISTED + 1 else set()
     yield from list_corrections((each for each in correctable if each.resource not in left_out), subject)
     if more := sum(each.resource in left_out for each in correctable) + sum(map(count_merged, counts)):
-        yield f"  ! and {more} more that `hamgr protect` corrects."
+        yield f"  ! and {more} more that `protect` can correct."
 
 
 def _advise_correction(name: str, found: Sequence[Finding]) -> str:

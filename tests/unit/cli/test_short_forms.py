@@ -275,7 +275,7 @@ def test_the_overview_of_many_workloads_shows_a_few_problems_of_each_kind_and_co
     lines = list(list_overview(found, ()))
     assert len(lines) == 11
     assert lines[3] == "  ! and 297 more like it."
-    assert lines[-1] == "  ! and 297 more that `hamgr protect` corrects."
+    assert lines[-1] == "  ! and 297 more that `protect` can correct."
 
 
 def make_rolling_workload():
