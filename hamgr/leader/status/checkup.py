@@ -32,6 +32,7 @@ from hamgr.leader.status.labels import KEY, LabelWatch
 from hamgr.leader.status.rehearsals import Rehearsals
 from hamgr.leader.status.verdict_events import VerdictEvents
 from hamgr.nodes.observations import NodeObservations
+from hamgr.protect.workloads.workload import Workload
 from hamgr.resources.executor.executor import Executor
 from hamgr.resources.executor.registry import Registry
 from hamgr.resources.executor.sets import fails_over_by_disk
@@ -53,6 +54,15 @@ class _Result:
     findings: tuple[Finding, ...]
     other_nodes: Mapping[str, Mapping[str, str]]
     zones: tuple[ZoneStatus, ...]
+
+    def lacks_any(self, workloads: Iterable[Workload]) -> bool:
+        known = {each.id for each in self.facts.protected_workloads}
+        return any(each.id not in known for each in workloads)
+
+    def select_findings(self, status: StatusDoc) -> Iterator[Finding]:
+        """Leave out the workloads whose protection has ended since."""
+        gone = {each.id for each in self.facts.protected_workloads} - {each.id for each in status.protected}
+        return (each for each in self.findings if each.resource not in gone)
 
 
 class Checkup:
@@ -156,6 +166,7 @@ class Checkup:
         began = time.thread_time()
         primaries = {leaf.id for leaf in status.leaves() if leaf.role == "Promoted" and leaf.purpose == REPLICA}
         facts = collect(self.rehearsals.survey)
+        has_new = self._result is not None and self._result.lacks_any(facts.protected_workloads)
         self._result = _check(replace(facts, alone=set(_list_lone_primaries(status)), primaries=primaries))
         self.rehearsals.follow(self._result.facts)
         took_s = time.thread_time() - began
@@ -163,7 +174,8 @@ class Checkup:
             self._valid_until, self._valid_for_new_until = -inf, inf
         else:
             self.cost_s = took_s
-            self._valid_until = self._clock() + took_s / _SHARE
+            # The watches may not have brought a new workload's pod or disk yet, so it soon gets a second look.
+            self._valid_until = self._clock() + took_s / (_SHARE_FOR_NEW if has_new else _SHARE)
             self._valid_for_new_until = self._clock() + took_s / _SHARE_FOR_NEW
         return self._add_findings(status)
 
@@ -177,7 +189,7 @@ class Checkup:
         self.is_pending = bool(unchecked)
         found = chain(
             check_labels(self._catalog) if self._catalog else (),
-            result.findings if result else (),
+            result.select_findings(status) if result else (),
             _select_unmoved(self._inherited, status),
             *(rehearsed.get(name, ()) for name in names),
             (Finding(NOT_CHECKED, f"{name} is not checked yet", resource=name) for name in unchecked),
@@ -197,8 +209,7 @@ class Checkup:
         """`hamgr protect` waits for its verdict, and its dry runs begin only after the checks."""
         if self._catalog is None or self._result is None or self._clock() < self._valid_for_new_until:
             return False
-        known = {each.id for each in self._result.facts.protected_workloads}
-        return any(each.id not in known for each in self._catalog.list_workloads())
+        return self._result.lacks_any(self._catalog.list_workloads())
 
 
 def _check(facts: Facts) -> _Result:

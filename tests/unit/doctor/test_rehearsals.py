@@ -306,4 +306,15 @@ def test_a_new_workload_does_not_wait_for_the_usual_pause_of_costly_checks(monke
     world.time += 5
     assert world.checkup.advance()
     assert is_checked_after(0) is not is_failing_over
+    assert is_checked_after(10) is not is_failing_over
     assert not is_checked_after(10)
+
+
+def test_the_findings_of_costly_checks_end_with_the_protection():
+    world = CheckedWorld()
+    world.spec["nodeSelector"] = {"host": "n1"}
+    assert any(each.resource == world.name for each in world.start().settle().found)
+    world.checkup._valid_until = world.time + 60
+    world.labelled.remove(DEPLOYMENT, "db")
+    status = world.checkup.prepare(is_failing_over=False)(world._draft())
+    assert [each for each in status.found if each.resource == world.name] == []
