@@ -65,7 +65,10 @@ CASES = {
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "pair": Case("Replicated pair", ETCD, "pair"),
     "large-pair": Case("Large and saturated, as a pair", GUIDE, "large-pair", versus="large", most_faults=2),
-    "large-pair-replica": Case("The same, with failover: replica", GUIDE, "large-pair-replica", "large", most_faults=2),
+    "large-pair-spare": Case("The same, with a third node", GUIDE._replace(nodes=3), "large-pair", most_faults=2),
+    "large-pair-replica": Case(
+        "That pair, with failover: replica", GUIDE, "large-pair-replica", "large", most_faults=2
+    ),
     "adopted": Case("Adopted", ETCD, "adopted"),
     "etcd": Case("Protected, etcd profile", ETCD, versus="protected"),
     "no-wait": Case("Protected, fencing.wait: 0s", Setup("etcd", wait="0s"), versus="etcd"),

@@ -230,29 +230,6 @@ def test_roots_password_changes_and_both_servers_have_restarted_when_the_command
     assert cluster.ask_both("SELECT 1") == [["1"], ["1"]]
 
 
-def test_a_load_without_the_log_holds_a_switchover_and_a_restart_until_the_advised_reseed(cluster, reader):
-    def run(words):
-        with reader.start(f"kubectl hamgr {words}") as terminal:
-            shown = terminal.read()
-            assert terminal.process.wait() == 0, shown
-        reader.executed.discard(f"kubectl hamgr {words}")
-        return " ".join(shown.split())
-
-    cluster.await_pair()
-    primary = cluster.serving_node()
-    cluster.query("SET sql_log_bin=0", "CREATE TABLE shop.loaded (PRIMARY KEY (id)) SELECT 7 AS id", "COMMIT")
-    assert "shop.loaded" in reader.run(PAGE, "hamgr switchover", exit_code=1, is_sample=False)
-    cluster.until(lambda: not cluster.is_in_sync())
-    with reader.start(f"kubectl hamgr restart {DATABASE} -n shop --wait") as terminal:
-        assert "shop.loaded" in terminal.read(until=r"Still waiting: the next restart.*\n")
-    assert cluster.serving_node() == primary
-    advice = re.search(r"`(?:kubectl )?hamgr (reseed .*?)`", run("status --full"))[1]
-    run(advice)
-    cluster.until(lambda: cluster.serving_node() not in (primary, None))  # the restart goes on
-    cluster.await_pair()
-    assert cluster.ask_both("SELECT id FROM shop.loaded") == [["7"], ["7"]]
-
-
 def test_a_drain_empties_the_primarys_node(cluster, reader):
     cluster.await_pair()
     node = reader.placeholders["NODE"] = cluster.serving_node()
@@ -299,6 +276,29 @@ def test_a_dropped_table_comes_back_from_a_dump_before_the_failover_with_every_r
     ((rows, numbers, note),) = cluster.query(count)
     assert (numbers, note) == (rows, "migrated")
     cluster.until(lambda: cluster.ask_both(count) == [[str(rows), str(rows), note]] * 2)
+
+
+def test_a_load_without_the_log_holds_a_switchover_and_a_restart_until_the_advised_reseed(cluster, reader):
+    def run(words):
+        with reader.start(f"kubectl hamgr {words}") as terminal:
+            shown = terminal.read()
+            assert terminal.process.wait() == 0, shown
+        reader.executed.discard(f"kubectl hamgr {words}")
+        return " ".join(shown.split())
+
+    cluster.await_pair()
+    primary = cluster.serving_node()
+    cluster.query("SET sql_log_bin=0", "CREATE TABLE shop.loaded (PRIMARY KEY (id)) SELECT 7 AS id", "COMMIT")
+    assert "shop.loaded" in reader.run(PAGE, "hamgr switchover", exit_code=1, is_sample=False)
+    cluster.until(lambda: not cluster.is_in_sync())
+    with reader.start(f"kubectl hamgr restart {DATABASE} -n shop --wait") as terminal:
+        assert "shop.loaded" in terminal.read(until=r"Still waiting: the next restart.*\n")
+    assert cluster.serving_node() == primary
+    advice = re.search(r"`(?:kubectl )?hamgr (reseed .*?)`", run("status --full"))[1]
+    run(advice)
+    cluster.until(lambda: cluster.serving_node() not in (primary, None))  # the restart goes on
+    cluster.await_pair()
+    assert cluster.ask_both("SELECT id FROM shop.loaded") == [["7"], ["7"]]
 
 
 def test_unreplicate_leaves_the_protected_database_and_its_own_service(cluster, reader):
