@@ -308,7 +308,7 @@ class Connection:
                 return
             self._pem_read_at = self._clock()
             try:
-                if (pem := _pem(self.config)) == self._pem:
+                if (pem := _pem(self.config)) == self._pem or explain_expired(self.config):  # etcd would refuse it
                     return
                 self._pem, self._credentials = pem, _credentials(pem)
             except OSError, StoreConfigError:  # they are being replaced

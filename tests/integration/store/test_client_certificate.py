@@ -14,7 +14,7 @@ from structlog.testing import capture_logs
 from hamgr.api.status import StatusDoc
 from hamgr.daemon.certificate_watch import CertificateWatch
 from hamgr.doctor.etcd import check_etcd_members
-from hamgr.store.certificates import parse_validity
+from hamgr.store.certificates import explain_expired, parse_validity
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreConfigError, StoreError, StoreUnavailable
 from hamgr.store.store import Store
@@ -100,16 +100,29 @@ def test_a_command_says_that_its_certificate_has_expired(config):
         store.check()
 
 
+def test_an_expired_file_does_not_replace_the_certificate_that_works(config, monkeypatch):
+    monkeypatch.setattr("hamgr.store.connection._PEM_AGAIN_S", 0)
+    with closing(Store(config)) as store:
+        before, changes = store.read(), []
+        issue(config.cert, -1)
+        watch = store.watch(before, lambda *change: changes.append(change))  # a new stream rereads the files
+        store.transact(puts={"key": 1})
+        wait_until(lambda: changes)
+        store.transact(puts={"key": 2})
+        watch.stop()
+
+
 def test_a_running_client_says_expired_and_recovers_with_the_renewed_file(server, config):
     def reads():
         with suppress(StoreError):
             return store.get("key") is None
 
+    issue(config.cert, days_left=8 / 86400)
     with closing(Store(config)) as store:
         store.check()
-        issue(config.cert, -1)
         server.kill()
         wait_until(lambda: not reads())
+        wait_until(lambda: explain_expired(config), 30)
         server.start()
         with pytest.raises(StoreUnavailable, match=f"{config.cert} expired on"):
             store.get("key")
