@@ -3,6 +3,7 @@
 import pytest
 
 from simulation.launch import SCENARIOS, simulate
+from simulation.scenario_files import format_scenario, parse_scenario
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -34,7 +35,8 @@ MOST_LOST_S = {
 def results():
     """One process plays all scenarios, because its start costs more than a scenario."""
     files = sorted(SCENARIOS.glob("detector/*.yaml"))
-    return dict(zip((file.stem for file in files), simulate(*files), strict=True))
+    by_scenario = {each["schedule"]: each for each in simulate(*files)}
+    return {file.stem: by_scenario[format_scenario(parse_scenario(file.read_text()))] for file in files}
 
 
 def get_clean(results, name):
