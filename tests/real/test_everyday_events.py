@@ -114,11 +114,9 @@ def test_one_crash_with_a_harmless_read_only_error_in_the_log_is_left_to_the_kub
     yield twins
     for each in twins:
         each.kill()
-    time.sleep(15)
+    stage.until(lambda: "Read-only file system" in twins[0].read_last_message(), "the kubelet reports the crash")
+    time.sleep(15)  # in which hamgr could act on that message
     stage.check_left_alone(*twins)
-    assert (
-        "Read-only file system" in twins[0].pod["status"]["containerStatuses"][0]["lastState"]["terminated"]["message"]
-    )
 
 
 @story(STARTS)
