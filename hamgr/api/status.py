@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 _NAMED = 8
 MOST_OF_A_KIND = 20  # findings with one code that a report lists
+DRY_RUNS_PER_S = 8  # the most requests that the leader sends for its checks
 
 SCHEMA = 1
 REFRESH_S = 10

@@ -13,7 +13,7 @@ import click
 
 from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
-from hamgr.api.status import UNKNOWN, VERDICTS, StatusDoc, complete, judge_health
+from hamgr.api.status import DRY_RUNS_PER_S, UNKNOWN, VERDICTS, StatusDoc, complete, judge_health
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.connection import open_store, store_config, target
 from hamgr.cli.current_status import NEW_LEADER, fetch
@@ -38,7 +38,6 @@ __all__ = ["fetch", "fetch_checked", "status"]
 _HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
 _AGAIN_S = 0.1
 _QUIET_S = 3.0
-_MOST_CHECKED_PER_S = 8  # workloads; the leader sends no more requests than that for its dry runs
 _UNHEARD_S = 12.0  # a kubelet renews its Lease every ten seconds
 
 
@@ -134,7 +133,7 @@ def fetch_checked(
         doc, waited_s = _fetch_after_handover(store)[0], time.monotonic() - began
         unknown = (each for each in (*doc.found, *doc.notices) if each.code in (NOT_CHECKED, NODE_UNHEARD))
         codes = [each.code for each in unknown if is_wanted(each.resource)]
-        if waited_s > patience_s or not codes or codes.count(NOT_CHECKED) > patience_s * _MOST_CHECKED_PER_S:
+        if waited_s > patience_s or not codes or codes.count(NOT_CHECKED) > patience_s * DRY_RUNS_PER_S:
             return doc
         if notice and waited_s > _QUIET_S:
             click.echo(notice, err=True)

@@ -13,7 +13,7 @@ from math import inf
 
 import structlog
 
-from hamgr.api.status import Finding
+from hamgr.api.status import DRY_RUNS_PER_S, Finding
 from hamgr.doctor.casualties import list_lone_attachers
 from hamgr.doctor.facts import Facts, Survey, take_survey
 from hamgr.doctor.next_pod import NOT_REHEARSED
@@ -30,7 +30,7 @@ from hamgr.store.config import StoreConfig
 from hamgr.threads.chore import Chore
 
 EVERY_S = 10.0
-REQUESTS_PER_S, _BURST = 8, 40
+_BURST = 40
 _AGAIN_S = 1.0
 _SURVEY_EVERY_S = 600.0
 _AT_ONCE = 4  # so that a webhook that hangs delays only its own workloads
@@ -52,7 +52,7 @@ class Budget:
         """Wait until one more request may be sent."""
         with self._lock:
             now = self._clock()
-            self._spent_until = max(self._spent_until, now - _BURST / REQUESTS_PER_S) + 1 / REQUESTS_PER_S
+            self._spent_until = max(self._spent_until, now - _BURST / DRY_RUNS_PER_S) + 1 / DRY_RUNS_PER_S
             wait_s = self._spent_until - now
         self._sleep(max(wait_s, 0.0))
 

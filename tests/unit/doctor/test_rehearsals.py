@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from fixtures.checked_world import ADOPTED_MODE, CheckedWorld
 
-from hamgr.api.status import Finding
+from hamgr.api.status import DRY_RUNS_PER_S, Finding
 from hamgr.api.verdict import Verdicts
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline
@@ -15,7 +15,7 @@ from hamgr.kube.objects import DEPLOYMENT, NODE, POD, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.webhooks import POLICY
 from hamgr.leader.status import checkup
-from hamgr.leader.status.rehearsals import REQUESTS_PER_S, Budget
+from hamgr.leader.status.rehearsals import Budget
 
 FORBIDDEN = 'pods "db-1" is forbidden: '
 BY_POLICY = FORBIDDEN + "ValidatingAdmissionPolicy '{}' with binding 'b' denied request: {}"
@@ -167,13 +167,13 @@ def test_ten_workloads_fit_the_budget_of_one_period(world):
     world.kube.requests.clear()
     world.settle()
     own = [each for each in world.kube.requests if "webhookconfigurations" not in each[1]]
-    assert 10 * len(own) + 4 <= 10 * REQUESTS_PER_S
+    assert 10 * len(own) + 4 <= 10 * DRY_RUNS_PER_S
 
 
 def test_the_budget_spreads_requests_after_a_burst():
     pauses = []
     budget = Budget(lambda: 0.0, pauses.append)
-    for _ in range(40 + 2 * REQUESTS_PER_S):
+    for _ in range(40 + 2 * DRY_RUNS_PER_S):
         budget.spend()
     assert (max(pauses[:40]), pauses[-1]) == (0, 2)
 
