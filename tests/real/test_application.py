@@ -25,7 +25,7 @@ from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.workloads import PROTECTED
 from hamgr.resetter.sessions import SECOND_LOSS_S
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.long(reason="crashes nodes under several applications"), pytest.mark.timeout(600)]
 
 CLIENT = """
 import socket, sys, time, uuid
@@ -262,7 +262,6 @@ def test_applications_write_again_after_the_crash_of_their_own_node_or_their_dat
     assert query(cluster, "stock", "SELECT sold - (SELECT COUNT(*) FROM shop.orders) FROM shop.items") == {0}
 
 
-@pytest.mark.long
 def test_an_idle_session_survives_a_short_cut_and_a_dead_kubelet_but_not_the_crash_of_its_node(cluster):
     doomed, other = choose_nodes(cluster)
 

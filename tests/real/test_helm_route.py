@@ -16,7 +16,7 @@ from hamgr_sandbox.seed import ZONAL_CLASS
 
 from hamgr.kube.pods import is_ready
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.long(reason="upgrades a pair through Helm"), pytest.mark.timeout(900)]
 
 
 class HelmCluster(ZonedCluster):
@@ -63,7 +63,6 @@ def test_helm_upgrades_the_image_of_a_pair_and_of_the_single_database_after_it(t
         stage.assert_single(1)
 
 
-@pytest.mark.long
 def test_helm_3_upgrades_a_pair_and_is_not_given_the_plugin(tmp_path):
     stage = HelmCluster(tmp_path / "sandbox", verb="")
     stage.helm = ROOT / "build/programs/helm3/bin/helm"

@@ -18,7 +18,7 @@ from hamgr_sandbox.real import cgroups
 
 from hamgr.kube.pods import is_ready
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.long(reason="starts and kills whole sandboxes"), pytest.mark.timeout(900)]
 
 
 def list_processes(sandbox):
