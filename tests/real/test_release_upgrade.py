@@ -38,10 +38,16 @@ def list_versions(cluster):
     return {node.version for node in cluster.status().nodes}
 
 
+def drop_fencing_resource(value):
+    """A cluster without resources no longer shows the built-in one, as the changelog says."""
+    if isinstance(value, list):
+        return [drop_fencing_resource(each) for each in value if "stonith:hamgr" not in str(each)]
+    return {key: drop_fencing_resource(each) for key, each in value.items()} if isinstance(value, dict) else value
+
+
 def list_fields(run):
-    return {
-        (query, field) for query in QUERIES for field in list_json_fields(json.loads(run(*query.split(), "-ojson")))
-    }
+    answers = {query: drop_fencing_resource(json.loads(run(*query.split(), "-ojson"))) for query in QUERIES}
+    return {(query, field) for query, answer in answers.items() for field in list_json_fields(answer)}
 
 
 def identify_server(cluster):

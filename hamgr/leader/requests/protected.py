@@ -75,5 +75,6 @@ def sample_readiness(protection: Protection) -> list[Sample]:
     for workload in protection.permission.catalog.list_workloads():
         nodes = sorted(node_of(pod) for pod in workload.pods if protection.failovers.is_serving(pod))
         if workload.replicas:
-            samples.append(Sample(workload.id, ",".join(nodes), round(time.time(), 3), len(nodes) >= workload.replicas))
+            serves = len(nodes) >= workload.replicas and not protection.failovers.has_outage(workload.id)
+            samples.append(Sample(workload.id, ",".join(nodes), round(time.time(), 3), serves))
     return samples

@@ -54,7 +54,7 @@ class _Result(NamedTuple):
 
 
 class Failovers:
-    """Used by the control thread alone, except for `is_serving`."""
+    """Used by the control thread alone, except for `is_serving` and `has_outage`."""
 
     def __init__(
         self,
@@ -113,6 +113,10 @@ class Failovers:
 
     def list_open(self) -> list[Failover]:
         return [each for own in self._open.values() for each in own]
+
+    def has_outage(self, workload: str) -> bool:
+        """As of the last round, which may not have seen a pod that is Ready by now."""
+        return any(each.is_down for each in self._open.get(workload, ()))
 
     def is_serving(self, pod: Obj) -> bool:
         """As of the last round."""

@@ -81,6 +81,11 @@ def test_the_outage_of_a_ready_pod_lasts_until_its_server_answers(world, said, p
     assert (world.list_findings(), len(world.list_alerts()), world.list_moves()) == ([], 2, [])
 
 
+def test_a_drill_does_not_count_a_pod_that_became_ready_since_the_last_round(world):
+    world.fail_over(Heard.REFUSAL)
+    assert [each.serves for each in sample_readiness(world)] == [False]
+
+
 def test_a_recovery_of_two_hours_without_a_probe_stays_one_outage(world):
     world.fail_over(Heard.REFUSAL)
     for _ in range(120):
