@@ -207,7 +207,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real ## host crashes under the README's install, beside a plain Deployment; draws docs/images/failover.svg (root; 15 minutes; BENCH_ARGS=--help lists other cases)
+bench-cloud: setup-real ## host crashes under the README's install, beside a plain Deployment; draws docs/images/failover.svg (root; 21 minutes; BENCH_ARGS=--help lists other cases)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-short

@@ -81,7 +81,7 @@ CASES = {
     "light": Case("Protected, light profile on three nodes", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
 }
-CHARTED = ("protected", "attacher", "large-tuned", "large", "plain")
+CHARTED = ("protected", "attacher", "large-tuned", "large", "large-pair", "large-pair-replica", "plain")
 """The README's bars, in their order."""
 
 
