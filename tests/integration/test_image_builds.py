@@ -72,8 +72,9 @@ def make_base(buildah, tree):
     run("mmdebstrap", *options, f"--aptopt={settings}", "bookworm", tree, *sources)
     container = buildah("from", "scratch")
     buildah("add", container, tree, "/")
-    buildah("add", container, sys.base_prefix, sys.base_prefix)
-    path = f"--env=PATH={sys.base_prefix}/bin:/usr/sbin:/usr/bin"
+    python = Path(sys.base_prefix).resolve()
+    buildah("add", container, python, python)
+    path = f"--env=PATH={python}/bin:/usr/sbin:/usr/bin"
     buildah("config", path, f"--env=PIP_CERT={CA_BUNDLE}", container)
     if index := os.environ.get("PIP_INDEX_URL"):
         buildah("config", f"--env=PIP_INDEX_URL={index}", container)

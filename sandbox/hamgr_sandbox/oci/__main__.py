@@ -21,7 +21,7 @@ def write_release(reference: str, archive: Path, scratch: Path) -> None:
     checksums = read_checksums()
     trusted = [Path(folder) for folder in (sys.prefix, *hamgr.__path__, *hamgr_agents.__path__)]
     if sys.base_prefix != "/usr":  # this Python is in no Debian package
-        trusted.append(Path(sys.base_prefix))
+        trusted.append(Path(sys.base_prefix).resolve())
 
     def finish(layer: Layer) -> None:
         remove_local_files(layer, checksums, trusted)

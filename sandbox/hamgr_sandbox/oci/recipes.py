@@ -47,7 +47,7 @@ _VENV = Path("/opt/hamgr")
 _UNUSED = re.compile(r"botocore/data/(?!ec2/2016-11-15/|sts/).+/")  # the models of all other AWS services
 _CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 _OLD_RELEASE = "/opt/old-release"
-_PYTHON = Path(sys.base_exec_prefix, "bin", f"python{sysconfig.get_python_version()}")
+_PYTHON = Path(sys.base_exec_prefix).resolve() / "bin" / f"python{sysconfig.get_python_version()}"
 
 
 def _build_shell() -> Layer:
