@@ -305,6 +305,11 @@ class _Turns:
 _TURNS = _Turns()
 
 
+def allow_writes(session: Session) -> None:
+    """A replica's default is READ ONLY."""
+    session.rows("/*!50605 SET SESSION TRANSACTION READ WRITE */")
+
+
 @contextlib.contextmanager
 def writing(login: Login, admit: Admit, wait_s: float = 10.0) -> Iterator[Session]:
     """A session that may change something: admitted by the leader's gate, and the only one of hamgr's.
@@ -316,7 +321,7 @@ def writing(login: Login, admit: Admit, wait_s: float = 10.0) -> Iterator[Sessio
         admit(f"SQL to {login.host}", login.bound_s)
         with Session(login, admit) as session:
             end_others(session)
-            session.rows("/*!50605 SET SESSION TRANSACTION READ WRITE */")  # a replica's default is READ ONLY
+            allow_writes(session)
             yield session
 
 

@@ -11,7 +11,7 @@ from hamgr_agents.replication.promotion import Refused, why_not_promotable
 from hamgr_agents.replication.steps import applied, quote_name
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.replication.view import look
-from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, Session, code_of, is_silence, said
+from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, Session, allow_writes, code_of, is_silence, said
 
 _CATCH_UP_S = 3.0
 _LOCKS_S = 2.0  # for probing all tables that are in use
@@ -87,6 +87,7 @@ def _find_obstacle_on_successor(group: Group, number: int, catch_up_s: float) ->
 
 def _find_lock(session: Session) -> str:
     """Return a lock that would block writes on this server, even if nothing waits for it yet."""
+    allow_writes(session)  # or the probes would be refused before they meet a lock. They change nothing.
     if _waits_for_lock(session, _GLOBAL_LOCK_PROBE):
         return "a global read lock"
     until = time.monotonic() + _LOCKS_S

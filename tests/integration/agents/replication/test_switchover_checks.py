@@ -15,8 +15,10 @@ from hamgr_agents.sql import Session
 pytestmark = needs_mariadb
 
 
-def test_locks_on_an_idle_successor_are_found(databases):
+@pytest.mark.parametrize("default", ["READ WRITE", "READ ONLY"], ids=["no write block", "a write block"])
+def test_locks_on_an_idle_successor_are_found(databases, default):
     made = started(databases, 2)
+    made.databases[1].sql(f"SET GLOBAL TRANSACTION {default}")
     before = made.look(1).state
     for statements, found in [
         (["LOCK TABLES app.t READ"], "a lock on table app.t"),
@@ -24,6 +26,7 @@ def test_locks_on_an_idle_successor_are_found(databases):
         (["BACKUP STAGE START", "BACKUP STAGE BLOCK_COMMIT"], "a global read lock"),
     ]:
         with made.databases[1].session() as backup:
+            backup.run("SET SESSION TRANSACTION READ WRITE")  # as ordinary accounts have it
             for statement in statements:
                 backup.run(statement)
             with pytest.raises(Refused, match=found):
