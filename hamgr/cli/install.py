@@ -39,6 +39,10 @@ from hamgr.kube.install import DEFAULT_RELEASE, Install, find_install, read_give
 from hamgr.kube.objects import Obj
 
 _HEADER = "# hamgr's Helm values. After a change, apply them with `kubectl hamgr install`.\n"
+_UNFINISHED = (
+    "Warning: the upgrade is unfinished, and may have stopped some of hamgr's pods. Your databases keep running, but "
+    "may not fail over until this command succeeds."
+)
 
 
 def _parse_image(_ctx: click.Context, _option: click.Parameter, reference: str | None) -> dict[str, str]:
@@ -78,7 +82,7 @@ def install(
         text = _suggest_file(kube, where, installed) if on_disk is None else on_disk
         config, server = kube.config, kube.server
     if on_disk is not None and parse_values(text, path) != installed:
-        require_own_values(parse_values(text, path), path)
+        require_own_values(parse_values(text, path), path, is_installed=installed is not None)
     text = set_image(text, image, path) if image else text
     values = parse_values(text, path)
     if not read_image(values).get("repository"):
@@ -100,7 +104,13 @@ def install(
         raise CommandError(f"{path} has changed since it was shown: repeat the command")
     if text != on_disk:
         _write(path, text)
-    if not release.apply(timeout):
+    has_succeeded = False
+    try:
+        has_succeeded = release.apply(timeout)
+    finally:
+        if installed is not None and not has_succeeded:
+            click.echo(fitted(_UNFINISHED), err=True)
+    if not has_succeeded:
         causes = "".join(f"{each}.\n" for each in find_pod_problems(where))
         raise CommandError(f"Helm has failed.\n{causes}Correct {path} or --image, and repeat the command")
     return Exit.OK

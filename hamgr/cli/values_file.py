@@ -18,8 +18,8 @@ from hamgr.kube.objects import Obj
 from hamgr.masking import Mask, hide_url_tokens
 from hamgr.nesting import compose_yaml, load_json, load_yaml
 
-_OWN_KEYS = {"profile", "protectOnly", "namespaces", "protectAllNamespaces", "resetConnections", "fencing"}
-"""Most charts have keys such as `image` and `resources`, so those do not tell whose file it is."""
+_OWN_KEYS = {"profile", "protectOnly", "protectAllNamespaces", "resetConnections", "fencing"}
+"""Most charts have keys such as `image`, `resources` and `namespaces`, so those do not tell whose file it is."""
 _IMAGE = re.compile(r"(?P<repository>[a-zA-Z0-9][\w.:/\[\]-]*?)(:(?P<tag>\w[\w.-]*))?(?P<digest>@sha256:[0-9a-f]{64})?")
 
 
@@ -34,18 +34,19 @@ def parse_values(text: str, path: Path) -> Obj:
     return values if isinstance(values, dict) else {}
 
 
-def require_own_values(values: Obj, path: Path) -> None:
+def require_own_values(values: Obj, path: Path, *, is_installed: bool) -> None:
     """Raises CommandError for the values of another chart."""
     known = load_json((find_chart() / "files/values.schema.json").read_bytes())["properties"]
     if unknown := [str(key) for key in values if key not in known]:
         why = f"hamgr's chart has no value {some_of(unknown)}"
     elif not values.keys() & _OWN_KEYS:
-        why = "it sets neither `profile` nor `namespaces`"
+        why = "it does not set `profile`"
     else:
         return
-    raise CommandError(
-        f"{path} is not hamgr's values file: {why}. Correct it, or name another file with --values", Exit.CONFIG
-    )
+    remedy = "Correct it, or name another file with --values"
+    if is_installed:  # a file that lacks the installed values would remove them
+        remedy = "Name the file of your install with --values, or a new one, which gets the installed values"
+    raise CommandError(f"{path} is not hamgr's values file: {why}. {remedy}", Exit.CONFIG)
 
 
 def split_image(reference: str) -> dict[str, str]:

@@ -29,7 +29,7 @@ from hamgr.kube.pods import PodState, explain_unschedulable, judge_pod
 NO_NODE = "no node can run it"
 _FIX_IMAGE = (
     "Check the values image.repository and image.tag, that the image was pushed for the nodes' CPU, and "
-    "imagePullSecrets. Then run `helm upgrade` with the corrected values"
+    "imagePullSecrets. Then repeat the install command with the corrected values"
 )
 
 

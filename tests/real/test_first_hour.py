@@ -210,6 +210,7 @@ def test_the_protected_database_survives_a_crash_and_the_report_has_the_clouds_f
         files = {each.name.partition("/")[2]: archive.extractfile(each).read().decode() for each in archive}
     disk = cluster.sandbox.storage.handle("mariadb-data")
     assert disk in files["kubernetes/ticket.txt"]
+    assert "Nodes that stopped responding: n" in files["kubernetes/ticket.txt"]
     assert any("leading" in text for name, text in files.items() if name.endswith("/attacher.log"))
     assert "pod/default/mariadb-" in files["kubernetes/events.txt"]
     assert "default/deployment/mariadb" in files["doctor.txt"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from hamgr.api.incident import Incident
 from hamgr.cli.render.table import table
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.nodes import condition, machine_ids
@@ -13,10 +14,13 @@ from hamgr.kube.volumes import Attachment, attached_pv, attachment_of
 _ZONE = "topology.kubernetes.io/zone"
 
 
-def render_ticket(version: str, objects: dict[Kind, list[Obj]], driver_pods: Sequence[Obj]) -> str:
+def render_ticket(
+    version: str, objects: dict[Kind, list[Obj]], driver_pods: Sequence[Obj], incidents: Sequence[Incident]
+) -> str:
     images = sorted({each.get("image", "") for pod in driver_pods for each in listed_in(pod["spec"], "containers")})
     parts = (
         f"Kubernetes {version}. Times are UTC.\nImages of the CSI driver: {', '.join(images) or 'none was found'}",
+        "\n".join(_list_losses(incidents)),
         table(list(_list_disks(objects)), ("CLAIM", "VOLUME", "DRIVER", "DISK ID", "STATE")),
         table(list(map(_describe_node, objects[NODE])), ("NODE", "MACHINE ID", "ZONE", "KUBELET", "READY", "SINCE")),
     )
@@ -26,6 +30,13 @@ def render_ticket(version: str, objects: dict[Kind, list[Obj]], driver_pods: Seq
 def render_kubernetes_events(events: Sequence[Obj]) -> str:
     rows = [tuple(map(str, each.values())) for each in sorted(events, key=lambda each: each["first"])]
     return table(rows, ("FIRST", "LAST", "COUNT", "OBJECT", "REASON", "MESSAGE")) or "none: Events expire after an hour"
+
+
+def _list_losses(incidents: Sequence[Incident]) -> Iterator[str]:
+    """The table of nodes has Kubernetes' view, in which a dead node stays Ready for most of a minute."""
+    for incident in incidents:
+        if nodes := ", ".join(incident.lost_nodes):
+            yield f"Incident {incident.id} began at {incident.began}. Nodes that stopped responding: {nodes}"
 
 
 def _list_disks(objects: dict[Kind, list[Obj]]) -> Iterator[tuple[str, ...]]:

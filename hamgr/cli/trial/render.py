@@ -46,12 +46,13 @@ def _list_facts(result: Result) -> list[tuple[str, str]]:
     elif result.incident and result.client_outage_s is None:
         own = "not over"
     lost = "not checked" if result.rows_lost is None else f"{result.rows_lost} of {result.rows_acknowledged}"
+    attacher = ", with the wait for a new CSI attacher" if result.attacher_was_replaced else ""
     return [
         ("Outage for the client", _format_seconds(result.client_outage_s)),
         ("Outage by hamgr", own + (f" (incident {result.incident})" if result.incident else "")),
         ("Rows lost", lost),
         ("Detection", _format_seconds(result.detection_s)),
-        ("Detach", _format_seconds(result.detach_s)),
+        ("Detach", _format_seconds(result.detach_s) + attacher),
         ("Attach", _format_seconds(result.attach_s)),
         ("Node", f"{result.node} (machine {result.machine}){result.new_node and f', then {result.new_node}'}"),
         ("Disk", f"{result.disk}, StorageClass {result.storage_class}, driver {result.driver}"),

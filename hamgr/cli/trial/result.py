@@ -44,6 +44,7 @@ class Result:
     detection_s: float | None = None
     detach_s: float | None = None
     attach_s: float | None = None
+    attacher_was_replaced: bool = False
 
 
 def find_outage(incident: Incident | None, workload: str) -> Outage | None:
@@ -66,6 +67,7 @@ def judge_trial(facts: Result, watch: Watch, incident: Incident | None, waits_fo
         detection_s=round(sum(undetected), 1) if undetected else None,
         detach_s=watch.measure_s(DETACHING, DETACHED),
         attach_s=watch.measure_s(DETACHED, ATTACHED),
+        attacher_was_replaced=bool(outage and any("attacher" in each for each in outage.spent)),
     )
     was_lost = incident is not None and facts.node in incident.lost_nodes and not watch.was_stopped
     failure = (

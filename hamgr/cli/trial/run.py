@@ -163,7 +163,11 @@ def _try_node_loss(kube: Kube, store: Store, scratch: Scratch, model: Model, nod
         "To test a machine that hangs, freeze it instead: `sysctl kernel.panic=0; echo c > /proc/sysrq-trigger`.",
         f"Waiting up to {options.window_s:.0f} s. Ctrl-C ends the trial, and removes its objects.",
     )
-    _follow(kube, watch, options)
+    try:
+        _follow(kube, watch, options)
+    except KeyboardInterrupt:
+        _say(f"The trial is interrupted. If you have powered off or frozen node {name}, start it again.")
+        raise
     incident, waits_for = _fetch_record(store, watch)
     facts = Result(
         date=text_of(time.time()),

@@ -117,6 +117,7 @@ def test_an_upgrade_without_a_file_keeps_the_values_and_the_name_of_the_release(
     [
         ("replicaCount: 2\nprofile: web\n", "has no value replicaCount"),
         ("image: {repository: shop}\nresources: {}\n", "is not hamgr's values file"),
+        ("namespaces: [shop]\nimage: {repository: shop}\n", "is not hamgr's values file"),
         ("", "is not hamgr's values file"),
         ("- a\n", "is not hamgr's values file"),
         ("profile: light\npingUrl: [https://ping.example/t0ken\n", "is not valid YAML: line 3"),
@@ -150,6 +151,20 @@ def test_a_failure_of_helm_is_a_failure(desk, monkeypatch, option, why):
     monkeypatch.setenv("FAIL_AT", option)
     code, shown = desk.run("--image", IMAGE, "--yes")
     assert (code, why in shown) == (1, True)
+
+
+def test_a_failed_upgrade_says_that_failovers_may_be_off(desk, monkeypatch):
+    desk.add_release({"profile": "light"})
+    monkeypatch.setenv("FAIL_AT", "--wait")
+    code, shown = desk.run("--image", IMAGE, "--yes")
+    assert (code, "may not fail over" in " ".join(shown.split())) == (1, True)
+
+
+def test_a_file_with_only_additions_leads_to_the_installed_values(desk):
+    desk.add_release({"profile": "light", "namespaces": ["shop"]})
+    desk.file.write_text("alerts: []\n")
+    code, shown = desk.run("--image", IMAGE, "--yes")
+    assert (code, "which gets the installed values" in " ".join(shown.split())) == (78, True)
 
 
 def test_a_missing_helm_is_named(desk, monkeypatch):
