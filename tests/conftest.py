@@ -25,7 +25,7 @@ os.environ["PATH"] = f"{Path(__file__).parent / 'fixtures/bin'}{os.pathsep}{os.e
 settings.register_profile("hamgr", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("hamgr")
 pytest.register_assert_rewrite("fixtures")  # what an audit has found is to be read in its failure
-pytest_plugins = ["fixtures.etcd", "fixtures.file_times", "fixtures.server_reports"]
+pytest_plugins = ["fixtures.chat", "fixtures.etcd", "fixtures.file_times", "fixtures.server_reports"]
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -5,12 +5,13 @@ queues nor processes grow: a recipient that does not keep up loses the oldest of
 Only a message on which a program has failed can be overtaken, because the program may fail on that message alone.
 """
 
+import hashlib
 import itertools
 import threading
 import time
 import traceback
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -21,7 +22,17 @@ import structlog
 from hamgr.alerts.delivery import NotDelivered, NotDeliveredYet, Webhooks, is_chat, look_up_ahead, run
 from hamgr.alerts.directories import Directories, NotAllowed
 from hamgr.alerts.drills import DrillMarker
-from hamgr.alerts.message import CHAT_BYTES, TEST, Message, body, environment, format_chat, format_line, message_of
+from hamgr.alerts.message import (
+    CHAT_BYTES,
+    PROTECTION,
+    TEST,
+    Message,
+    body,
+    environment,
+    format_chat,
+    format_line,
+    message_of,
+)
 from hamgr.api.events import Event
 from hamgr.api.incident import text_of
 from hamgr.api.requests import AlertResult
@@ -105,6 +116,25 @@ class AlertSender:
             taken = [channel.take(message, number) for channel in self._channels.values()]
         return Receipt(tuple(filter(None, taken)))
 
+    def list_recipients(self) -> list[str]:
+        """Return a name for each enabled recipient that selects `protection`. It is the same on every node."""
+        return list(self._name_channels())
+
+    def send_to(self, recipients: Collection[str], event: Event) -> dict[str, Receipt]:
+        """Queue a message of the kind `protection` for these recipients alone, and return the receipt of each."""
+        message, channels = message_of(event), self._name_channels()
+        assert message is not None
+        with self._lock:
+            message, number = self._drills.mark(message, self.now()), next(self._numbers)
+            return {
+                name: Receipt((channels[name].enqueue(message, number),)) for name in channels if name in recipients
+            }
+
+    def _name_channels(self) -> dict[str, _Channel]:
+        with self._lock:
+            channels = [channel for (alert, _), channel in self._channels.items() if PROTECTION in alert.select]
+        return {channel.identify(): channel for channel in channels if channel.is_enabled}
+
     def ping(self, webhook: str) -> None:
         """Request a dead man's switch, and wait for its answer. A failure is among the `troubles` until one works."""
         try:
@@ -138,17 +168,6 @@ class AlertSender:
         """Return the ids of the configured alerts."""
         with self._lock:
             return sorted({alert.id for alert, _ in self._channels})
-
-    def is_selected(self, word: str) -> bool:
-        """Return whether an alert has this word in its `select`."""
-        with self._lock:
-            return any(word in alert.select for alert, _ in self._channels)
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether every message so far was delivered or given up."""
-        with self._lock:
-            return not any(each.unfinished for each in self._channels.values())
 
     def troubles(self) -> Iterator[str]:
         """What keeps alerts from being delivered, or did so a moment ago, as sentences."""
@@ -213,6 +232,11 @@ class Receipt:
     _deliveries: tuple[_Delivery, ...]
 
     @property
+    def has_ended(self) -> bool:
+        """Whether no recipient gets another attempt."""
+        return all(each.ended.is_set() for each in self._deliveries)
+
+    @property
     def has_arrived(self) -> bool:
         """Whether every enabled recipient has taken it."""
         return all(each.result[0] in ("delivered", "disabled") for each in self._deliveries)
@@ -224,7 +248,6 @@ class _Channel:
     def __init__(self, sender: AlertSender, alert: Alert, recipient: AlertRecipient) -> None:
         self.trouble = ""
         self.trouble_until = 0.0  # seconds since the epoch
-        self.unfinished = 0
         self._sender = sender
         self._alert = alert
         self._recipient = recipient
@@ -234,6 +257,18 @@ class _Channel:
         self._ended = False
         self._thread = threading.Thread(target=self._serve, name=f"alert {alert.id}", daemon=True)
         self._thread.start()
+
+    @property
+    def is_enabled(self) -> bool:
+        return self._settings().enabled
+
+    def identify(self) -> str:
+        """Return a digest that reveals no token. A corrected URL is a new recipient, also if a file holds it."""
+        url = self._alert.webhook
+        with suppress(NotAllowed):
+            url = self._sender.directories.url(url)
+        parts = self._alert.id, self._alert.path, url, self._recipient.value
+        return hashlib.sha256(repr(parts).encode()).hexdigest()[:8]
 
     def take(self, message: Message, number: int) -> _Delivery | None:
         """Queue a message, if this recipient is to hear of such."""
@@ -250,7 +285,6 @@ class _Channel:
             if self._waiting and len(self._waiting) + len(self._to_rerun) >= KEPT:
                 self._finish([self._waiting.popleft()], "dropped", "too many messages were waiting")
             self._waiting.append(delivery := _Delivery(message, number))
-            self.unfinished += 1
             self._changed.notify()
             return delivery
 
@@ -312,8 +346,6 @@ class _Channel:
             if outcome in OUTCOMES:
                 self._sender.count(self._alert.id, outcome)
             delivery.result = outcome, why
-            with self._changed:
-                self.unfinished -= 1
             delivery.ended.set()
 
     def _try(self, step: Callable[[], None]) -> str:

@@ -33,6 +33,7 @@ CBS_VOLUME = "cbs-volume"  # the PersistentVolume that has to become a CSI volum
 FENCE, NOT_BEGUN = "fence", "not-begun"  # that value: no fence of its node has begun
 REMEDY, PATCH, MANIFEST = "remedy", "patch", "manifest"  # it offers a patch: to apply, or for a tool such as Helm
 TABLES = "tables"  # the digests of the tables that are its only cause
+WORKLOAD = "workload"  # that it is about, if it names no resource
 ACCEPTED_BY = "accepted-by"  # of a warning that has become a notice
 REFUSAL, CANNOT_INITIALIZE = "refusal", "cannot-initialize"  # that value: waiting gives a new set no primary
 

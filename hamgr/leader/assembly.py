@@ -4,6 +4,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from hamgr.alerts.message import PROTECTION
+from hamgr.alerts.sender import AlertSender
+from hamgr.api.events import Event as LoggedEvent
 from hamgr.api.status import Finding
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.event_recorder import EventRecorder
@@ -72,6 +75,11 @@ class Assembly:
     permission: Permission | None
 
 
+def _alert_of(sender: AlertSender, event: LoggedEvent) -> None:
+    if event.code != PROTECTION:  # the notifier sends these itself
+        sender.tell(event)
+
+
 def assemble_leader(
     settings: ControllerSettings,
     deps: ControllerDeps,
@@ -89,7 +97,9 @@ def assemble_leader(
     submit_plan: runs the planner for a decision. submit_question: runs it for anything that can wait.
     """
     post, catalog, clock, now, cluster_name = loop.post, deps.catalog, deps.clock, deps.now, deps.executor_deps.cluster
-    listeners = [*deps.listeners, background.kube_events.take, *([] if deps.alerts is None else [deps.alerts.tell])]
+    listeners = [*deps.listeners, background.kube_events.take]
+    if deps.alerts is not None:
+        listeners.append(partial(_alert_of, deps.alerts))
     writes = WriteQueue(leadership, Announcements(past.snapshots[STATE], listeners, deps.now))
     recorder = EventRecorder(writes, EventLog(deps.store, leadership, deps.store.limits.events), deps.now)
     cluster_state = ClusterState(writes)

@@ -3,6 +3,7 @@ recorded; once it is closed nothing of it acts any more.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import chain
 
 import structlog
@@ -33,6 +34,10 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.services import SERVICE_NAME
 from hamgr.kube.volumes import attached_pv
+from hamgr.leader.alerting.notifier import Notifier
+from hamgr.leader.alerting.records import KEY as WARNED
+from hamgr.leader.alerting.records import ToldRecords
+from hamgr.leader.alerting.watchers import Watchers
 from hamgr.leader.assembly import Past, assemble_leader
 from hamgr.leader.background import Background
 from hamgr.leader.deps import ControllerDeps
@@ -52,7 +57,6 @@ from hamgr.leader.requests.answers import RequestAnswers
 from hamgr.leader.requests.handlers import RequestHandlers
 from hamgr.leader.signals.generation import GenerationCopy
 from hamgr.leader.stamping import Stamped
-from hamgr.leader.status import maintenance_reminder, protection_alerts, store_alerts
 from hamgr.leader.status.activity import ActivityPublisher
 from hamgr.leader.status.checkup import Checkup
 from hamgr.leader.status.outlook import Outlook
@@ -60,7 +64,6 @@ from hamgr.leader.status.report import Reporter
 from hamgr.nodes.node_set import list_watched_only
 from hamgr.protect.failover.diskless import SILENCE_S
 from hamgr.protect.protection import Protection
-from hamgr.protect.snapshots import keeper
 from hamgr.protect.upkeep.flush_orders import FlushOrders
 from hamgr.protect.upkeep.order_book import OrderBook
 from hamgr.protect.upkeep.resets import ResetOrders
@@ -80,6 +83,7 @@ from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.requests import REQUESTS, RequestQueue
 from hamgr.store.revisions import CONFIG
 from hamgr.store.shared import StoredRecord
+from hamgr.store.upgrade import convert_old_warnings
 from hamgr.store.values import Change, Snapshot
 from hamgr.store.watch import Watch
 from hamgr.threads.apart import Apart
@@ -192,7 +196,6 @@ class LeaderSession:
                 submit=background.inquiries.submit,
                 tell=background.kube_events.tell,
                 reached=StoredRecord(store, leadership, pod_dials.KEY),
-                snapshot_warnings=StoredRecord(store, leadership, keeper.KEY),
             )
             background.chores += self._protection.chores
         self._disks: disk_watch.DiskWatch | None = None
@@ -233,8 +236,8 @@ class LeaderSession:
             self._cluster_name, leader.cluster, loop.wake, deps.clock, store, kube, deps.cache, workloads
         )
         background.chores += [self._sets.guard] if self._sets.guard else []
-        self._dumps = None if kube is None else DumpWatch(kube, lambda: leader.cluster.names.workloads, deps.now)
-        background.chores += [self._dumps] if self._dumps else []
+        if kube is not None:
+            background.chores.append(DumpWatch(kube, lambda: leader.cluster.names.workloads, deps.now))
         self._reporter = Reporter(
             settings,
             deps.store.delay_s,
@@ -263,23 +266,15 @@ class LeaderSession:
             checkup=self._checkup,
             add_disks=self._disks.add_to if self._disks else None,
         )
-        self._protection_alerts: protection_alerts.ProtectionAlerts | None = None
+        self._notifier: Notifier | None = None
         if deps.alerts is not None:
-            notified = StoredRecord(store, leadership, protection_alerts.KEY)
-            reminded = StoredRecord(store, leadership, maintenance_reminder.KEY)
-            reminder = maintenance_reminder.MaintenanceReminder(deps.alerts, reminded)
-
-            def get_status() -> StatusDoc | None:
-                return self._reporter.published if leadership.valid() else None
-
-            chores = self._background.chores
-            self._protection_alerts = protection_alerts.ProtectionAlerts(
-                deps.alerts, notified, get_status, deps.clock, reminder, store.reusing_reads
+            convert_old = partial(
+                convert_old_warnings, store, snapshots[STATE].values, leader.recorder.inherited, deps.now()
             )
-            chores.append(self._protection_alerts)
-            if not store.config.in_kubernetes:
-                warned = StoredRecord(store, leadership, store_alerts.KEY)
-                chores.append(store_alerts.StoreAlerts(deps.alerts, warned, get_status, deps.clock))
+            told = ToldRecords(StoredRecord(store, leadership, WARNED), convert_old)
+            watchers = Watchers(self._get_status, lambda: (*background.chores, resources.start_checks))
+            self._notifier = Notifier(deps.alerts, told, watchers.list_conditions, deps.clock)
+            background.chores.append(self._notifier)
         self._reset_orders: ResetOrders | None = None
         self._session_orders: SessionOrders | None = None
         self._flush_orders: FlushOrders | None = None
@@ -395,6 +390,9 @@ class LeaderSession:
         self._leadership.keep()
         return self._cluster_state.flush()
 
+    def _get_status(self) -> StatusDoc | None:
+        return self._reporter.published if self._leadership.valid() else None
+
     def _troubles_elsewhere(self) -> Iterator[Finding]:
         """What others find who work beside the leader."""
         if why := self._background.source_trouble():
@@ -457,7 +455,7 @@ class LeaderSession:
     @property
     def is_sending_alert(self) -> bool:
         """Whether the next leader would repeat a message, such as the all-clear after a failover."""
-        return self._protection_alerts is not None and self._protection_alerts.is_sending
+        return self._notifier is not None and self._notifier.is_sending
 
     @property
     def calm(self) -> bool:
@@ -529,13 +527,16 @@ class LeaderSession:
         if self._disks is not None:
             adopted = self._cluster.names.workloads
             self._disks.follow_adopted(adopted, self._resources.disks.list_used_claims() if adopted else {})
-            if self._disks.record_news(self._recorder):
+            if self._disks.take_change():
                 self._reporter.expedite()
         for chore in self._background.chores:
             while chore.news:
                 self._recorder.emit(*chore.news.popleft(), level="warning")
-        if self._dumps is not None:
-            self._dumps.announce(self._recorder)
+        while self._notifier is not None and self._notifier.events:
+            event = self._notifier.events.popleft()
+            self._recorder.emit(
+                event.code, event.text, level=event.level, node=event.node, resource=event.resource, **event.data
+            )
 
     def fail_over_workloads(self) -> None:
         """Take the next step for each protected workload. Raises StoreError."""

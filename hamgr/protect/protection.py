@@ -76,12 +76,10 @@ class Protection:
         submit: Submit,
         tell: Callable[[Note, Kind, Obj], None],
         reached: StoredRecord | None = None,
-        snapshot_warnings: StoredRecord | None = None,
     ) -> None:
         """submit: runs a request to Kubernetes beside the control loop. tell: creates a Kubernetes Event.
 
         reached: where to keep the connections that worked. Without it, no pod is dialed.
-        snapshot_warnings: where to keep those that were sent. Without it, no schedule is followed.
         """
         catalog = permission.catalog
         self._settings = settings
@@ -131,9 +129,8 @@ class Protection:
             )
             self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
         self.chores.append(replacement)
-        self._recorder = recorder
-        self._snapshots = SnapshotKeeper(kube, catalog, snapshot_warnings, now, wake) if snapshot_warnings else None
-        self.chores += [self._snapshots] if self._snapshots else []
+        self._snapshots = SnapshotKeeper(kube, catalog, now, wake)
+        self.chores.append(self._snapshots)
 
         mover = DiskMover(kube, catalog.cache, clock)
         watch = ServiceWatch(
@@ -198,8 +195,7 @@ class Protection:
         has_changed |= self._bars.advance(self.failovers.acquitted_nodes)
         has_changed |= self._has_removed_taint()
         has_changed |= self._have_names_changed()
-        if self._snapshots is not None:
-            has_changed |= self._snapshots.record_news(self._recorder)
+        has_changed |= self._snapshots.take_change()
         return has_changed
 
     def _void_greetings(self) -> None:
@@ -244,7 +240,7 @@ class Protection:
             findings=(*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings),
             notices=(*unheard, *doc.notices),
         )
-        return self._snapshots.add_to(doc) if self._snapshots else doc
+        return self._snapshots.add_to(doc)
 
     def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
         last = view.last_outages.get(workload.id)

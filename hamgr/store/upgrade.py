@@ -6,19 +6,21 @@ function here recognizes an old record by its shape, and leaves today's records 
 `hamgr status` imports this module and must start fast, so the code that measures incidents is imported late.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from itertools import groupby
 from typing import Any
 
 from hamgr.api.bounds import NOTICE_S, Bounds, find_last_service
+from hamgr.api.conditions import TROUBLE, name_state
 from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.events import WORKLOAD_EVENTS, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.status import CLIENTS, DISK, StatusDoc
 from hamgr.secret_forms import drop_commands
+from hamgr.store.store import Store
 from hamgr.store.values import Json
 lazy from hamgr.api.downtimes import PAGE_LINES, Downtime, Page, name_page, read_pages
 lazy from hamgr.api.incidents import group_stories, incidents
@@ -341,3 +343,102 @@ def _add_downtimes(state: dict[str, Json], events: Sequence[Event], now: float) 
         page = Page(lines[first : first + PAGE_LINES], follows, partial_until if number == 1 else 0.0)
         state[DOWNTIMES + name_page(number)] = asdict(page)
         follows = page.until
+
+
+# --- what people were told -----------------------------------------------------------------------------------------
+
+OLD_VERDICTS = "notified"
+OLD_ETCD_WARNINGS = "notified-store"
+OLD_REMINDERS = "reminded"
+OLD_SNAPSHOT_WARNINGS = "snapshots"
+
+_DAY_S = 86400.0
+# 0.9 did not record the cause of a "no", so it outranks every cause.
+_OLD_RANKS = {"in progress": 1, "unsure": 2, "only after a wait": 3, "no": 6}
+_OLD_LEVELS = {1: "FILLING", 2: "LOW", 3: "FULL"}
+
+type _Told = Iterator[tuple[str, dict[str, Any]]]
+
+
+def convert_old_warnings(store: Store, state: Mapping[str, Json], events: Sequence[Event], now: float) -> Json:
+    """Return the notifier's subjects for all that version 0.9 has told. Raises StoreUnavailable.
+
+    state: the keys below `state/`. The old keys stay, because a 0.9 hamgrd may lead again during an upgrade.
+    """
+
+    def read(key: str) -> Any:
+        return entry.value if (entry := store.get(key)) else {}
+
+    sources = (
+        _convert_verdicts(read(OLD_VERDICTS)),
+        _convert_etcd_warnings(read(OLD_ETCD_WARNINGS)),
+        _convert_reminders(read(OLD_REMINDERS)),
+        _convert_snapshot_warnings(read(OLD_SNAPSHOT_WARNINGS)),
+        _convert_disk_warnings(read("disks")),
+        _convert_announcements(state),
+        _convert_logged_warnings(events, now),
+    )
+    subjects = {}
+    for source in sources:
+        with suppress(*_DAMAGED):
+            for key, told in source:
+                subjects[key] = told | {"is_from_old_version": True}
+    return subjects
+
+
+def _convert_verdicts(told: Mapping[str, str]) -> _Told:
+    for workload, answer in told.items():
+        state = "in progress" if answer == "all-clear owed" else answer
+        yield f"failover/{workload}", {"state": state, "rank": _OLD_RANKS.get(state, 0)}
+
+
+def _convert_etcd_warnings(sent: Mapping[str, Any]) -> _Told:
+    for code, each in sent.items():
+        yield f"etcd/{code}", {"state": TROUBLE, "at": each["at"], "evidence": " ".join(each["nodes"])}
+
+
+def _convert_reminders(times: Mapping[str, Any]) -> _Told:
+    for node, each in times.items():
+        told = {"slow_state": TROUBLE, "slow_since": each["since"]}
+        if each["due"] - each["since"] > _DAY_S:  # it is not the first reminder that is due
+            told |= {"state": TROUBLE, "at": each["due"] - _DAY_S}
+        yield f"maintenance/{node}", told
+
+
+def _convert_snapshot_warnings(codes: Mapping[str, str]) -> _Told:
+    for workload in codes:
+        yield f"snapshot/{workload}", {"state": TROUBLE}
+
+
+def _convert_disk_warnings(disks: Mapping[str, Any]) -> _Told:
+    for subject, record in disks.get("space", {}).items():
+        if level := _OLD_LEVELS.get(record.get("told")):
+            yield f"space/{subject}", {"state": level}
+    for claim, record in disks.get("claims", {}).items():
+        if record.get("lost"):
+            disk = record.get("disk")
+            yield f"claim/{claim}", {"state": f"on {disk.get('handle') or disk['volume']}" if disk else "lost"}
+
+
+def _convert_announcements(state: Mapping[str, Any]) -> _Told:
+    """0.9 sent each new value of these attributes."""
+    for key, node in state.items():
+        attributes = node.get("attributes", {}) if key.startswith("state/nodes/") else {}
+        for name, value in attributes.items():
+            resource = name.partition(":")[0]
+            if name.startswith("differs-"):
+                yield f"replica/{resource.removeprefix('differs-')}", {"state": TROUBLE}
+            elif name.startswith("log-space-"):
+                yield f"logs/{resource.removeprefix('log-space-')}", {"state": name_state(value)}
+
+
+def _convert_logged_warnings(events: Sequence[Event], now: float) -> _Told:
+    """0.9 found these in the event log. It repeated a warning about dumps daily."""
+    dumps = {each.resource: each for each in events if str(each.data.get("task")).startswith("dump_")}
+    for workload, event in dumps.items():
+        if event.level == "warning" and now - seconds(event.at) < _DAY_S:
+            yield f"dump/{workload}", {"state": TROUBLE, "at": seconds(event.at), "evidence": event.at}
+    for event in events:
+        if event.data.get("task") == "start_refused":
+            obstacle = event.text.partition(": ")[2].rpartition(". It keeps serving")[0]
+            yield f"start/{event.resource.partition(':')[0]}", {"state": name_state(obstacle)}

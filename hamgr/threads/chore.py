@@ -6,6 +6,7 @@ from collections import deque
 
 import structlog
 
+from hamgr.api.conditions import Condition
 from hamgr.api.status import Finding
 from hamgr.kube.errors import KubeError
 from hamgr.store.errors import StoreError
@@ -14,13 +15,17 @@ log = structlog.get_logger(__name__)
 
 
 class Chore(ABC):
-    """Calls `run_once` in its own thread until it is closed. The status shows `findings` and `notices`."""
+    """Calls `run_once` in its own thread until it is closed.
+
+    The status shows `findings` and `notices`, and the notifier sends alerts about `conditions`.
+    """
 
     pause_s = 2.0
 
     def __init__(self) -> None:
         self.findings: tuple[Finding, ...] = ()
         self.notices: tuple[Finding, ...] = ()
+        self.conditions: tuple[Condition, ...] = ()
         self.news: deque[tuple[str, str]] = deque()  # code and text of warnings that the session records as events
         self._is_closed = False
         self._woken = threading.Event()

@@ -29,7 +29,7 @@ FAULTS = {  # by the name of the scenario that shows each
     "all-clear-while-down": revert(
         "false-all-clear",
         ("api/verdict", "Verdict(MOVING) if is_down", "verdict if is_down"),
-        ("leader/status/protection_alerts", "name in doubted", "False"),
+        ("leader/alerting/failovers", "subject in doubted", "False"),
     ),
     "node-deleted-before-fence": revert(
         "yes-without-failover",

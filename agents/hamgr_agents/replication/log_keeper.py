@@ -32,10 +32,14 @@ class Disk:
 
 
 class LogKeeper:
-    """Purges or audits the logs. findings: for the status. news: for the chat; it changes only if worth a message."""
+    """Purges or audits the logs. findings: for the status.
+
+    news: for the chat. It changes only if that is worth a message. "": the trouble is over; None: not known yet.
+    """
 
     def __init__(self, now: float) -> None:
-        self.findings, self.news = Findings(), ""
+        self.findings = Findings()
+        self.news: str | None = None
         self._due = now + _FIRST_S
         self._sample = (now, 0)  # a time, and the bytes that the server had written by then
         self._rate = 0.0  # bytes a second
@@ -60,7 +64,10 @@ class LogKeeper:
         spare = space.free - space.size * SHORT_SHARE
         self._check_at = written + max(spare / 4, space.size / 200)
         if (shortage := binlog_space.judge_space(space, growth)) is None:
-            self.findings = Findings(notes=self.findings.notes if spare < space.size * SHORT_SHARE else ())
+            if spare < space.size * SHORT_SHARE:
+                self.findings = Findings(notes=self.findings.notes)
+            else:
+                self.findings, self.news = Findings(), ""
             return ""
         return self._purge(group, session, disk, space, shortage)
 
@@ -73,7 +80,7 @@ class LogKeeper:
 
     def _audit(self, session: Session, space: DiskSpace, *, could_purge: bool) -> None:
         self.findings = binlog_space.audit_binlog_space(session, space)
-        self.news = "; ".join(self.findings.problems) or self.news  # kept, so a hovering share is reported once
+        self.news = "; ".join(self.findings.problems)
         if could_purge:
             note = (
                 "its pod does not report the free space, so hamgr purges no binary log when the disk fills up. If "

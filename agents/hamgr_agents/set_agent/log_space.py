@@ -50,8 +50,9 @@ class LogSpace(SetAccess):
         )
         if purge := keeper.check(group, session, disk, ctx.clock(), ctx.interval_ms / 1000):
             result = replace(result, reason=purge, acted=True)
-        if keeper.news and not status.read_only:  # a restore reads the primary's logs
-            result = replace(result, attributes={**result.attributes, f"{LOG_SPACE}{ctx.instance}": keeper.news})
+        if keeper.news is not None and not status.read_only:  # a restore reads the primary's logs
+            news = {f"{LOG_SPACE}{ctx.instance}": keeper.news or None}
+            result = replace(result, attributes={**result.attributes, **news})
         return result, keeper.findings
 
     def _measure_disk(self, ctx: ActionContext, pod: Obj, key: str) -> DiskSpace | None:

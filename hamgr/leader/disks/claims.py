@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED, RESTORING
+from hamgr.api.conditions import UNKNOWN, WELL, Condition
 from hamgr.api.status import Finding
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import (
@@ -25,7 +26,6 @@ from hamgr.kube.objects import (
 from hamgr.kube.reclaim import ANNOTATION_RESTORED, is_being_restored, is_retained
 from hamgr.kube.volumes import find_bound_pv
 from hamgr.kube.workloads import format_id
-from hamgr.leader.disks.news import News
 from hamgr.protect.workloads.catalog import Catalog
 
 SETTLE_S = 5.0  # workloads, claims and volumes come by separate watches, and one may be ahead
@@ -59,6 +59,7 @@ class ClaimRecord:
     disk: Disk | None = None
     lost: tuple[Disk, ...] = ()
     lost_at: float = 0.0  # seconds since the epoch
+    is_chosen: bool = False  # `disk` was restored, or has come back
 
 
 class ClaimWatch:
@@ -88,7 +89,7 @@ class ClaimWatch:
         self._unprotected_at[workload] = now
         self.records = {key: each for key, each in self.records.items() if each.workload != workload}
 
-    def look(self, now: float) -> list[News]:
+    def look(self, now: float) -> None:
         self._unprotected_at = {
             name: at
             for name, at in self._unprotected_at.items()
@@ -106,7 +107,6 @@ class ClaimWatch:
             for claim in workload.list_disks(self._cache)
         }
         records, doubts = {}, {}
-        news: list[News] = []
         for key in {**self.records, **users}:
             before = self.records.get(key) or ClaimRecord(users[key])
             if key in users and users[key] != before.workload:
@@ -116,12 +116,9 @@ class ClaimWatch:
                 doubts[key] = self._doubted_since.get(key, now)
                 if now - doubts[key] < SETTLE_S:
                     after = before
-            if after != before:
-                news += self._announce(key, before, after)
             if after.disk or after.lost:
                 records[key] = after
         self.records, self._doubted_since = records, doubts
-        return news
 
     def _follow(self, key: str, record: ClaimRecord, now: float, *, is_used: bool) -> ClaimRecord:
         """Return the record as it is now. One without any disk is to be forgotten."""
@@ -143,13 +140,13 @@ class ClaimWatch:
             and disk
             and (ANNOTATION_RESTORED in annotations_of(pv) or any(map(disk.is_same, record.lost)))
         ):
-            return ClaimRecord(record.workload, disk)  # somebody has chosen this disk
+            return ClaimRecord(record.workload, disk, is_chosen=True)
         if record.workload in self.restoring:
             return record
         if disk is None and record.disk and claim is not None and claim["spec"].get("volumeName") == record.disk.volume:
             return record  # the claim still names its volume, and Kubernetes has yet to bind the two
         if record.disk is not None and not record.disk.is_same(disk):
-            record = replace(record, lost=(*record.lost, record.disk)[-_MOST_LOST:], lost_at=now)
+            record = replace(record, lost=(*record.lost, record.disk)[-_MOST_LOST:], lost_at=now, is_chosen=False)
         if record.disk != disk:
             record = replace(record, disk=disk)
         if record.lost:
@@ -180,17 +177,21 @@ class ClaimWatch:
         namespace, _, name = key.partition("/")
         return self._cache.get(PVC, name, namespace) is None and self._catalog.find_object(record.workload) is None
 
-    def _announce(self, key: str, before: ClaimRecord, after: ClaimRecord) -> Iterator[News]:
-        if before.disk is after.disk or (after.disk is not None and after.disk.is_same(before.disk)):
-            return
-        if after.lost:
-            finding = self._report(key, after)
-            task = "claim_replaced" if after.disk else "claim_lost"
-            yield News(task, finding.code, after.workload, finding.text, "error")
-        elif before.lost and after.disk is not None:
-            text = f"All clear: claim {key} of {after.workload} is on PersistentVolume {after.disk.volume}"
-            is_back = any(map(after.disk.is_same, before.lost))
-            yield News("claim_ok", "", after.workload, f"{text}{' again' if is_back else ', as restored'}", "info")
+    def list_conditions(self) -> Iterator[Condition]:
+        for claim, record in self.records.items():
+            key, workload, disk = f"claim/{claim}", record.workload, record.disk
+            if workload in self.restoring:
+                yield Condition(key, UNKNOWN)
+            elif record.lost:
+                finding = self._report(claim, record)
+                state = f"on {disk.handle or disk.volume}" if disk else "lost"
+                task = "claim_replaced" if disk else "claim_lost"
+                yield Condition(key, state, task, finding.text, "error", workload, code=finding.code)
+            elif record.is_chosen and disk is not None:
+                text = f"All clear: claim {claim} of {workload} is on PersistentVolume {disk.volume}, as you chose"
+                yield Condition(key, WELL, "claim_ok", text, workload=workload)
+            else:  # its owner may have given up the lost disks
+                yield Condition(key, WELL)
 
     def list_findings(self) -> Iterator[Finding]:
         for name in sorted(self.restoring):

@@ -1,4 +1,4 @@
-"""Judges a disk's free space, and decides when people hear of a change. Pure. Times are seconds since the epoch."""
+"""Judges a disk's free space, and which level is to be reported. Pure. Times are seconds since the epoch."""
 
 import re
 from dataclasses import dataclass, replace
@@ -57,9 +57,9 @@ class Limit(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SpaceRecord:
-    """level, told: the present `Level`, and the one that people have last heard of.
+    """level, told: the present `Level`, and the one to report, which is slow to fall.
 
-    capacity: the disk's at that message. better_since: when the level fell below it. eased_at: the last good news.
+    capacity: the disk's when that rose. better_since: when the level fell below it. eased_at: the last good news.
     is_relapse: the last bad news came soon after that. growth: time and available bytes, for each hour in a row in
     which they fell.
     """
@@ -106,7 +106,7 @@ def _compare(free: int, full: float, low: float, before: int) -> Level:
 
 
 def advance(record: SpaceRecord, usage: Usage, limit: Limit, now: float) -> SpaceRecord:
-    """Return the record after this reading. If `told` has changed, people are to hear of it."""
+    """Return the record after this reading."""
     if not record.growth or now // HOUR_S != record.growth[-1][0] // HOUR_S or _has_shrunk(record, usage):
         record = replace(record, growth=_add_sample(record.growth, usage, now))
     level = judge_usage(usage, limit, record.level)

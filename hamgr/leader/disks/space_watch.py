@@ -1,10 +1,12 @@
-"""Turns the kubelets' figures into the status's disks, its warnings, and news."""
+"""Turns the kubelets' figures into the status's disks, its warnings, and conditions for the notifier."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from math import ceil
 
 from hamgr.api.codes import DISK_FILLING, DISK_FULL, DISK_LOW, USAGE_UNKNOWN
+from hamgr.api.conditions import UNKNOWN, WELL, Condition, Occasion
 from hamgr.api.sizes import format_size
 from hamgr.api.status import DiskStatus, Finding, some_of
 from hamgr.kube.objects import PVC, Obj, annotations_of
@@ -12,7 +14,6 @@ from hamgr.kube.volume_stats import Usage
 from hamgr.kube.volumes import Claim
 from hamgr.leader.disks import space
 from hamgr.leader.disks.growing import GrowthAdvice
-from hamgr.leader.disks.news import News
 from hamgr.leader.disks.readings import Readings
 from hamgr.leader.disks.space import ANNOTATION_MIN_FREE, HOUR_S, Level, Limit, SpaceRecord
 from hamgr.leader.disks.subjects import Subject
@@ -33,10 +34,11 @@ class SpaceWatch:
         self._absent_since: dict[str, float] = {}
         self.disks: tuple[DiskStatus, ...] = ()
         self.findings: list[Finding] = []
+        self.conditions: list[Condition] = []
 
-    def look(self, subjects: Sequence[Subject], readings: Readings, now: float) -> list[News]:
+    def look(self, subjects: Sequence[Subject], readings: Readings, now: float) -> None:
         records: dict[str, SpaceRecord] = {}
-        self.findings, news = list(_report_unknown(subjects, readings)), []
+        self.findings, self.conditions = list(_report_unknown(subjects, readings)), []
         for subject in subjects:
             if subject.key in records:  # workloads that share a claim
                 continue
@@ -44,22 +46,18 @@ class SpaceWatch:
             known = {claim: readings.usage[claim] for claim in subject.claims if claim in readings.usage}
             objects = {each: obj for each in subject.claims if (obj := self._catalog.cache.get(PVC, each[1], each[0]))}
             if not known or len(objects) < len(subject.claims):
+                self.conditions.append(Condition(f"space/{subject.key}", UNKNOWN))
                 continue
             limit = self._read_limit(subject, list(objects.values()))
             claim = _choose_fullest(known, limit, before.level)
             records[subject.key] = after = space.advance(before, known[claim], limit, now)
             if after.level:
-                self.findings.append(finding := self._report(subject, after, claim, known[claim], limit, objects))
-            if after.told == before.told:
-                continue
-            if after.level:
-                level = "error" if after.level == Level.FULL else "warning"
-                text = finding.text if after.told > before.told else f"Better, but {finding.text}"
-                news.append(News("disk_space", finding.code, subject.workload, text, level))
+                finding = self._report(subject, after, claim, known[claim], limit, objects)
+                self.findings.append(finding)
+                self.conditions.append(_state_shortage(subject, Level(after.told), finding))
             else:
-                text = f"All clear: the disk of {subject.workload} has room again {_count_bytes(claim, known[claim])}"
-                news.append(News("disk_ok", "", subject.workload, text, "info"))
-        # A new leader may not have recognized its pairs yet, and must not tell their warnings again.
+                self.conditions.append(_state_room(subject, after, claim, known[claim]))
+        # A new leader may not have recognized its pairs yet, and must not lose their growth.
         self._absent_since = {key: self._absent_since.get(key, now) for key in self.records.keys() - records.keys()}
         kept = (key for key, since in self._absent_since.items() if now - since < _FORGET_S)
         self.records = records | {key: self.records[key] for key in kept}
@@ -67,7 +65,6 @@ class SpaceWatch:
             _describe(each.workload, claim, readings.usage.get(claim)) for each in subjects for claim in each.claims
         )
         self.disks = self.disks if disks == self.disks else disks  # the status compares them often
-        return news
 
     def _read_limit(self, subject: Subject, claims: Sequence[Obj]) -> Limit:
         for obj in filter(None, (*claims, self._catalog.find_object(subject.workload))):
@@ -96,6 +93,30 @@ class SpaceWatch:
         missing = max(0.0, limit.count_bytes(usage.capacity) - usage.available)
         advice = self._advice.advise(list(objects.values()), objects[claim], usage.capacity, missing)
         return Finding(_CODES[level], f"the disk of {subject.workload} {state}. {advice}", resource=subject.resource)
+
+
+def _state_shortage(subject: Subject, level: Level, finding: Finding) -> Condition:
+    """level: the one to report, which falls some time after the finding's."""
+
+    def describe(occasion: Occasion) -> str:
+        is_better = occasion.previous in Level.__members__ and Level[occasion.previous] > level
+        return f"Better, but {finding.text}" if is_better else finding.text
+
+    severity = "error" if finding.code == DISK_FULL else "warning"
+    key = f"space/{subject.key}"
+    return Condition(key, level.name, "disk_space", describe, severity, subject.workload, code=finding.code)
+
+
+def _state_room(subject: Subject, record: SpaceRecord, claim: Claim, usage: Usage) -> Condition:
+    key = f"space/{subject.key}"
+    if record.told:  # good news waits
+        return Condition(key, UNKNOWN)
+    text = partial(_describe_room, subject.workload, claim, usage)
+    return Condition(key, WELL, "disk_ok", text, workload=subject.workload)
+
+
+def _describe_room(workload: str, claim: Claim, usage: Usage, _occasion: Occasion) -> str:
+    return f"All clear: the disk of {workload} has room again {_count_bytes(claim, usage)}"
 
 
 def _choose_fullest(known: Mapping[Claim, Usage], limit: Limit, level: int) -> Claim:

@@ -7,18 +7,15 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
-from hamgr.alerts.message import PROTECTION
 from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED, NOTICE, look_up
 from hamgr.api.status import CRITICAL, AdoptedWorkload, StatusDoc
 from hamgr.cib.typed import parse_value
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC
 from hamgr.kube.volumes import Claim
 from hamgr.leader.disks import subjects
 from hamgr.leader.disks.claims import ClaimRecord, ClaimWatch
 from hamgr.leader.disks.growing import GrowthAdvice
-from hamgr.leader.disks.news import News
 from hamgr.leader.disks.readings import UsageReader
 from hamgr.leader.disks.space import SpaceRecord
 from hamgr.leader.disks.space_watch import SpaceWatch
@@ -61,7 +58,6 @@ class DiskWatch(Chore):
         self._stored: tuple[Mapping[str, ClaimRecord], Mapping[str, SpaceRecord]] = {}, {}
         self._may_differ = False  # from what is stored
         self._orders: deque[Callable[[], None]] = deque()
-        self._untold: deque[News] = deque()
         self._has_changed = False
         self._adopted: _Adopted = (), {}
         self._subjects: Sequence[Subject] = ()
@@ -89,12 +85,8 @@ class DiskWatch(Chore):
         self._orders.append(change)
         self.wake()
 
-    def record_news(self, recorder: EventRecorder) -> bool:
-        """Write the events, from which the alerts are made. Return whether there is something new for the status."""
-        while self._untold:
-            news = self._untold.popleft()
-            data = {"task": news.task, "code": news.code, "workloads": news.workload}
-            recorder.emit(PROTECTION, news.text, level=news.level, resource=news.workload, **data)
+    def take_change(self) -> bool:
+        """Return whether there is something new for the status."""
         has_changed, self._has_changed = self._has_changed, False
         return has_changed
 
@@ -112,8 +104,7 @@ class DiskWatch(Chore):
             return
         if not self._is_loaded:
             self._load()
-        # News counts as told only once the leader has taken it. If this leader dies before, the next repeats it.
-        if self._may_differ and not self._untold:
+        if self._may_differ:
             self._save()
         has_orders = bool(self._orders)
         while self._orders:
@@ -129,9 +120,9 @@ class DiskWatch(Chore):
         self._workloads, self._seen_changes, self._seen_adopted = workloads, changes, adopted
         self._seen_readings = readings
         if looks_at_claims:
-            self._untold += self._claims.look(self._now())
+            self._claims.look(self._now())
         if looks_at_space:
-            self._untold += self._space.look(self._subjects, readings, self._now())
+            self._space.look(self._subjects, readings, self._now())
         if looks_at_claims or looks_at_space:
             self._may_differ = True
             self._publish()
@@ -155,7 +146,8 @@ class DiskWatch(Chore):
         notices = tuple(each for each in found if look_up(each.code).severity == NOTICE)
         has_changed = (findings, notices) != (self.findings, self.notices)
         self.findings, self.notices = findings, notices
-        if has_changed or self._untold:
+        self.conditions = (*self._claims.list_conditions(), *self._space.conditions)
+        if has_changed:
             self._has_changed = True
             self._wake()
 

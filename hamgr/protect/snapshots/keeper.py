@@ -1,16 +1,15 @@
 """Follows the schedules of snapshots, in a thread of its own. No failover waits for it, or reads what it finds."""
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 
-from hamgr.alerts.message import PROTECTION
 from hamgr.api.codes import SNAPSHOT_FAILED, SNAPSHOT_LATE
+from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import Finding, SnapshotStatus, StatusDoc
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import advise_upgrade
@@ -42,11 +41,8 @@ from hamgr.protect.snapshots.snapshot import (
 )
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
-from hamgr.store.errors import StoreFull, Unreadable
-from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
 
-KEY = "snapshots"
 _LOOK_S = 10.0
 _LOOK_PER_SNAPSHOT_S = 0.04  # each look lists them all, so many snapshots are looked at less often
 _MOST_CREATED = 10  # in one look, so that a thousand new schedules do not reach the cloud at once
@@ -55,32 +51,24 @@ type _ByClaim = Mapping[tuple[str, str], Sequence[Snapshot]]
 
 
 class SnapshotKeeper(Chore):
-    """The snapshots are its only memory of a schedule. The store has which warnings were sent, for the next leader."""
+    """The snapshots are its only memory of a schedule."""
 
-    def __init__(
-        self, kube: Kube, catalog: Catalog, record: StoredRecord, now: Callable[[], float], wake: Callable[[], None]
-    ) -> None:
+    def __init__(self, kube: Kube, catalog: Catalog, now: Callable[[], float], wake: Callable[[], None]) -> None:
         """wake: has the leader make a round."""
         super().__init__()
         self._kube = kube
         self._catalog = catalog
-        self._record = record
         self._now = now
         self._wake = wake
         self._states: Mapping[str, SnapshotStatus] = {}
         self._schedules: dict[str, Mapping[str, str]] = {}  # each workload's annotations at the last look
         self._next_look_at = 0.0
         self._created = 0  # in this look
-        self._warned: dict[str, str] | None = None  # the code of each workload's warning
-        self._stored: dict[str, str] = {}
-        self._untold: deque[Finding] = deque()  # an all-clear has no code
         self._has_changed = False
 
     def run_once(self) -> None:
         if not self._catalog.is_complete:
             return
-        if self._warned is not None and self._warned != self._stored and not self._untold:
-            self._save(self._warned)
         workloads = [each for each in self._catalog.list_workloads() if ANNOTATION_EVERY in annotations_of(each.obj)]
         schedules = {each.id: annotations_of(each.obj) for each in workloads}
         if schedules == self._schedules and (not schedules or self._now() < self._next_look_at):
@@ -187,36 +175,15 @@ class SnapshotKeeper(Chore):
             self._kube.delete(snapshot.path, uid=uid_of(snapshot.obj), grace=0, resource_version=version)
 
     def _publish(self, states: Mapping[str, SnapshotStatus], findings: tuple[Finding, ...]) -> None:
-        if self._warned is None:
-            with suppress(Unreadable):  # a damaged record costs only a repeated warning
-                self._stored = self._record.read()
-            self._warned = dict(self._stored)
-        # A failure that turns into a delay is the same trouble, so only its beginning and its end are sent.
-        self._untold += (each for each in findings if each.resource not in self._warned)
-        warned = {each.resource: each.code for each in findings}
-        for name in self._warned.keys() & states.keys() - warned.keys():
-            if states[name].newest and self._now() - seconds(states[name].newest_at or "") < states[name].every_s:
-                self._untold.append(Finding("", f"All clear: {name} has a recent snapshot again", resource=name))
-            else:
-                warned[name] = self._warned[name]
-        self._warned = warned
-        if (states, findings) != (self._states, self.findings) or self._untold:
+        warnings = {each.resource: each for each in findings}
+        now = self._now()
+        self.conditions = tuple(_state_schedule(name, each, warnings.get(name), now) for name, each in states.items())
+        if (states, findings) != (self._states, self.findings):
             self._states, self.findings, self._has_changed = states, findings, True
             self._wake()
 
-    def _save(self, warned: dict[str, str]) -> None:
-        """A warning counts as sent only once the leader has taken it. If it dies before, the next repeats it."""
-        with suppress(StoreFull, Unreadable):
-            self._record.update(lambda _: warned)
-        self._stored = warned
-
-    def record_news(self, recorder: EventRecorder) -> bool:
-        """Write the events, from which the alerts are made. Return whether there is something new for the status."""
-        while self._untold:
-            news = self._untold.popleft()
-            task, level = (news.code.replace("-", "_"), "warning") if news.code else ("snapshot_ok", "info")
-            data = {"task": task, "workloads": news.resource}
-            recorder.emit(PROTECTION, news.text, level=level, resource=news.resource, **data)
+    def take_change(self) -> bool:
+        """Return whether there is something new for the status."""
         has_changed, self._has_changed = self._has_changed, False
         return has_changed
 
@@ -232,6 +199,18 @@ def _summarize(schedule: Schedule, snapshots: Sequence[Snapshot], volume: str) -
         return SnapshotStatus(schedule.every_s, schedule.keep)
     tested_at = max(each.tested for each in ready) or None
     return SnapshotStatus(schedule.every_s, schedule.keep, ready[0].name, text_of(ready[0].taken_at), tested_at)
+
+
+def _state_schedule(workload: str, status: SnapshotStatus, warning: Finding | None, now: float) -> Condition:
+    """A failure that turns into a delay is the same trouble, and only a recent snapshot ends it."""
+    key = f"snapshot/{workload}"
+    if warning is not None:
+        task = warning.code.replace("-", "_")
+        return Condition(key, TROUBLE, task, warning.text, workload=workload, code=warning.code)
+    if status.newest_at and now - seconds(status.newest_at) < status.every_s:
+        text = f"All clear: {workload} has a recent snapshot again"
+        return Condition(key, WELL, "snapshot_ok", text, workload=workload)
+    return Condition(key, UNKNOWN)
 
 
 def _report_failure(workload: Workload, why: str) -> Finding:

@@ -1,19 +1,15 @@
 """Words the results of agents' actions for the event log."""
 
-from collections.abc import Mapping
 from dataclasses import asdict
-from functools import partial
 from typing import Any
 
 import structlog
 
-from hamgr.alerts.message import PROTECTION
 from hamgr.api.part_names import NO_NAMES, Names
 from hamgr.cib.ocf import Ocf
 from hamgr.cluster.event_recorder import EventRecorder, drop_empty
 from hamgr.resources.executor.old_primary import OldPrimary
 from hamgr.resources.executor.operations import OpResult
-from hamgr.resources.executor.sets import ANNOUNCED
 
 log = structlog.get_logger("hamgr.leader")
 
@@ -57,19 +53,6 @@ def record_operation(
         )
     else:
         log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)
-
-
-def record_announcements(recorder: EventRecorder, instance: str, node: str, changed: Mapping[str, str | None]) -> None:
-    """Record each changed attribute that the chat should hear of."""
-
-    def describe(reason: str, names: Names) -> str:
-        return f"{names.of(instance)} on {node}: {reason}"
-
-    for prefix, task in ANNOUNCED.items():
-        if reason := changed.get(f"{prefix}{instance}"):
-            data = {"task": task, "workloads": instance} | recorder.summarize(instance, partial(describe, reason))
-            text = describe(reason, NO_NAMES)
-            recorder.emit(PROTECTION, text, level="warning", node=node, resource=instance, **data)
 
 
 def record_old_primary(recorder: EventRecorder, instance: str, node: str, found: OldPrimary) -> None:

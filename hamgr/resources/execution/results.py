@@ -26,7 +26,7 @@ from hamgr.cluster.tree import whole_of
 from hamgr.clusterfile.agents import capabilities_of
 from hamgr.resources.execution.actions import TransitionActions
 from hamgr.resources.execution.displacements import Displacements
-from hamgr.resources.execution.result_events import record_announcements, record_old_primary, record_operation
+from hamgr.resources.execution.result_events import record_old_primary, record_operation
 from hamgr.resources.execution.seeding import seed_anew
 from hamgr.resources.execution.waiting import MAY_START, Waiting
 from hamgr.resources.executor.executor import Executor
@@ -328,7 +328,6 @@ class OperationResults:
         if saved := new.get(f"{SAVED}{name}"):
             text = f"{name} on {result.op.node} had errant transactions: {saved}"
             self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)
-        record_announcements(self._recorder, name, result.op.node, new)
         self._tell_ailing(result, before.attributes.get(f"{AILING}{name}"), state.attributes.get(f"{AILING}{name}"))
         if not history.is_outdated(state, name):  # else it is about to be started again, by such an order maybe
             if why := new.get(f"{SEED}{name}"):

@@ -6,15 +6,14 @@ from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from math import inf
 
-from hamgr.alerts.message import PROTECTION
-from hamgr.api.part_names import NO_NAMES, Names
+from hamgr.api.conditions import Condition, name_state
+from hamgr.api.part_names import Names
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.ocf import Ocf
 from hamgr.cib.transition import GraphAction
 from hamgr.cluster.cluster import Cluster
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.state import ClusterState
 from hamgr.clusterfile.agents import capabilities_of, registry_name
@@ -60,7 +59,6 @@ class StartChecks:
         self,
         cluster: Cluster,
         cluster_state: ClusterState,
-        recorder: EventRecorder,
         transitions: Transitions,
         planner: BackgroundPlanner,
         executor: Executor,
@@ -69,7 +67,6 @@ class StartChecks:
     ) -> None:
         self._cluster = cluster
         self._cluster_state = cluster_state
-        self._recorder = recorder
         self._transitions = transitions
         self._planner = planner
         self._executor = executor
@@ -79,8 +76,7 @@ class StartChecks:
         self._planned: set[str] = set()  # those that the newest plan needs
         self._forced: frozenset[str] = frozenset()
         self._blocked_since: dict[str, float] = {}  # for each instance in `obstacles`
-        self._announced: set[str] = set()  # of those instances
-        self._announced_at: dict[tuple[str, str], float] = {}  # by resource and obstacle
+        self.conditions: tuple[Condition, ...] = ()
 
     def add_to(self, activity: Activity) -> Activity:
         return replace(
@@ -168,33 +164,31 @@ class StartChecks:
             for check in self._checks.values():
                 check.is_due = True
         self._poll_and_replan()
-        self._announce_refusals(now)
+        self._state_refusals()
 
     def _list_refused(self) -> list[_Check]:
         return [self._checks[key] for key in self._list_failed() if self._checks[key].action.task == "start"]
 
-    def _announce_refusals(self, now: float) -> None:
-        """Send an alert for each lasting refusal: a change that came from Git has nobody who reads its status."""
-        self._announced &= self._blocked_since.keys()
-        self._announced_at = {key: at for key, at in self._announced_at.items() if now - at < _REPEAT_S}
+    def _state_refusals(self) -> None:
+        """A refusal is worth an alert, because a change that came from Git has nobody who reads its status."""
+        names, before = self._cluster.names, {each.key: each.state for each in self.conditions}
+        conditions = []
         for check in self._list_refused():
-            name = check.action.resource
-            if name in self._announced or now - self._blocked_since[name] < _LASTS_S:
-                continue
-            self._announced.add(name)
-            if (key := (base_of(name), str(check.obstacle))) not in self._announced_at:
-                self._announced_at[key] = now
-                self._announce(check)
-
-    def _announce(self, check: _Check) -> None:
-        name, (_, outlook) = check.action.resource, self._classify(check.action)
-
-        def describe(names: Names) -> str:
-            return f"{check.describe(names)}. {outlook}"
-
-        data = {"task": "start_refused", "workloads": name} | self._recorder.summarize(name, describe)
-        text = describe(NO_NAMES)
-        self._recorder.emit(PROTECTION, text, level="warning", node=check.action.node, resource=name, **data)
+            resource = base_of(check.action.resource)
+            key, (code, outlook) = f"start/{resource}", self._classify(check.action)
+            condition = Condition(
+                key,
+                before.get(key) or name_state(str(check.obstacle)),  # its words may change while it lasts
+                "start_refused",
+                f"{check.describe(names)}. {outlook}",
+                workload=names.of_workload(resource),
+                node=check.action.node,
+                code=code,
+                after_s=_LASTS_S,
+                forget_s=_REPEAT_S,
+            )
+            conditions.append(condition)
+        self.conditions = tuple(conditions)
 
     def _poll_and_replan(self) -> None:
         was_checking, before = self._transitions.is_checking, self._list_failed()

@@ -20,7 +20,6 @@ from hamgr.resources.executor.replicas import REPLICA_STATE, ReplicaState, Repli
 __all__ = [
     "AILING",
     "ALONE",
-    "ANNOUNCED",
     "BY_DISK",
     "CHECK_SINGLE",
     "CHECK_SWITCHOVER",
@@ -118,9 +117,10 @@ OLD_TABLES = "old-tables-"
 """Prefix of an attribute of a set's instance whose system tables are too old. Its value is the server's series."""
 OWN_ROWS = "own-rows-"
 """Prefix of an attribute of a former primary that says why a reseed may delete the only copy of some rows."""
-LOG_SPACE, DIFFERS = "log-space-", "differs-"
-ANNOUNCED = {LOG_SPACE: "binary_logs", DIFFERS: "replica_differs"}
-"""Prefixes of attributes of which each new value is sent as an alert, with the `task` of that alert."""
+LOG_SPACE = "log-space-"
+"""Prefix of an attribute of a primary whose binary logs are large or were purged. Each new value is an alert."""
+DIFFERS = "differs-"
+"""Prefix of an attribute of a replica that says how it differs from its primary, and what to do."""
 ISOLATED = "isolated-"
 """Prefix of the attribute in which the leader records a successful `ISOLATE`, on the lost node."""
 PREFIXES = (
@@ -148,7 +148,8 @@ PREFIXES = (
     NOTE,
     OLD_TABLES,
     OWN_ROWS,
-    *ANNOUNCED,
+    LOG_SPACE,
+    DIFFERS,
 )
 FIT = 100
 """The promotion score from which a replica has all that was acknowledged, as far as it can tell by itself."""

@@ -1,13 +1,12 @@
 """Warns, in the status and by an alert, when the dump of a pair fails or is overdue. No decision reads it."""
 
-from collections import deque
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple
 
-from hamgr.alerts.message import PROTECTION
 from hamgr.api.codes import DUMP_FAILED, DUMP_OVERDUE
+from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition
+from hamgr.api.incident import text_of
 from hamgr.api.status import AdoptedWorkload, Finding, some_of
-from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CRON_JOB, JOB, is_terminating, labels_of, uid_of
@@ -18,20 +17,7 @@ REMIND_S = 86400.0
 _TASKS = {DUMP_FAILED: "dump_failed", DUMP_OVERDUE: "dump_overdue"}
 
 
-class _Told(NamedTuple):
-    at: float
-    state: DumpState
-
-
-class _Message(NamedTuple):
-    workload: str
-    state: DumpState
-    is_first: bool  # of this leader about this CronJob
-
-
 class DumpWatch(Chore):
-    """`announce` belongs to the control thread."""
-
     pause_s = 20.0
 
     def __init__(self, kube: Kube, list_workloads: Callable[[], Sequence[AdoptedWorkload]], now: Callable[[], float]):
@@ -40,8 +26,6 @@ class DumpWatch(Chore):
         self._list_workloads = list_workloads
         self._now = now
         self._states: dict[str, DumpState] = {}  # by the CronJob's UID, at the last look
-        self._told: dict[str, _Told] = {}  # likewise, the warnings without an all-clear
-        self._messages: deque[_Message] = deque()
 
     def run_once(self) -> None:
         pairs = [each for each in self._list_workloads() if each.is_pair]
@@ -53,7 +37,7 @@ class DumpWatch(Chore):
                 closed.append(namespace)
 
         before, self._states = self._states, {uid: state for uid, _, state in found}
-        self._told = {uid: told for uid, told in self._told.items() if uid in self._states}
+        by_workload: dict[str, list[DumpState]] = defaultdict(list)
         warnings: list[Finding] = []
         notices = list(_report_missing_right(closed))
         for uid, pair, state in found:
@@ -63,8 +47,9 @@ class DumpWatch(Chore):
             if state.code:
                 finding = Finding(state.code, state.text, resource=pair.whole)
                 (notices if state.code == SUSPENDED else warnings).append(finding)
-            self._queue_message(uid, pair.id, state)
+            by_workload[pair.id].append(state)
         self.findings, self.notices = tuple(warnings), tuple(notices)
+        self.conditions = tuple(_state_dumps(workload, states) for workload, states in by_workload.items())
 
     def _look(self, namespace: str, pairs: Sequence[AdoptedWorkload]) -> list[tuple[str, AdoptedWorkload, DumpState]]:
         own = {name_dumps(each.id.rpartition("/")[2]): each for each in pairs if each.id.startswith(f"{namespace}/")}
@@ -76,30 +61,27 @@ class DumpWatch(Chore):
                 found.append((uid_of(cron_job), own[name], judge_dumps(own[name].id, cron_job, jobs, self._now())))
         return found
 
-    def _queue_message(self, uid: str, workload: str, state: DumpState) -> None:
-        """A CronJob that fails every few minutes still sends one warning a day."""
-        told = self._told.get(uid)
-        if state.code in _TASKS and (told is None or self._now() - told.at >= REMIND_S):
-            self._told[uid] = _Told(self._now(), state)
-            self._messages.append(_Message(workload, state, is_first=told is None))
-        elif not state.code and told is not None and state.dumped_at > told.state.dumped_at:
-            del self._told[uid]
-            self._messages.append(_Message(workload, state, is_first=False))
 
-    def announce(self, recorder: EventRecorder) -> None:
-        """Record the events that become alerts."""
-        while self._messages:
-            workload, state, is_first = self._messages.popleft()
-            if is_first and recorder.has_warned(state.text):
-                continue
-            recorder.emit(
-                PROTECTION,
-                state.text if state.code else f"All clear: {workload} was dumped again",
-                level="warning" if state.code else "info",
-                resource=workload,
-                task=_TASKS.get(state.code, "dump_ok"),
-                workloads=workload,
+def _state_dumps(workload: str, states: Sequence[DumpState]) -> Condition:
+    """A CronJob that fails every few minutes sends one warning a day. Only a newer dump ends it."""
+    key = f"dump/{workload}"
+    for state in states:
+        if task := _TASKS.get(state.code):
+            return Condition(
+                key,
+                TROUBLE,
+                task,
+                state.text,
+                workload=workload,
+                code=state.code,
+                repeat_s=REMIND_S,
+                evidence=text_of(max(each.dumped_at for each in states)),
             )
+    if all(each.code == SUSPENDED for each in states):
+        return Condition(key, UNKNOWN)
+    newest = text_of(max(each.dumped_at for each in states))
+    text = f"All clear: {workload} was dumped again"
+    return Condition(key, WELL, "dump_ok", text, workload=workload, disproves=lambda before: newest > before)
 
 
 def _report_missing_right(namespaces: Sequence[str]) -> Iterator[Finding]:

@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 import structlog
 
-from hamgr.alerts.message import PROTECTION
 from hamgr.api.bounds import LAST_TIME, Bounds
 from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.downtimes import Downtime
@@ -351,7 +350,7 @@ class AdoptedOutages:
 
     def _annotate(self, event: Event) -> Event:
         subject = str(event.data.get("target", "")) if event.code == "drill" else event.resource
-        is_about_part = subject and event.code in ("operation", "decision", "ailing", "drill", PROTECTION)
+        is_about_part = subject and event.code in ("operation", "decision", "ailing", "drill")
         if is_about_part and (owner := self._find_owner(subject)) is not None:
             event = self._add_workload(event, owner)
         if self._owners:
@@ -362,9 +361,7 @@ class AdoptedOutages:
         data = {**event.data, "workload": owner.id}
         if base_of(event.resource) in owner.read_services:
             data["reads"] = True
-        if event.code == PROTECTION:
-            data["workloads"] = owner.id
-        elif event.code == "operation" and "summary" in data and self._is_covered_by_outage(event, owner):
+        if event.code == "operation" and "summary" in data and self._is_covered_by_outage(event, owner):
             # Without a summary, only those who ask for single operations get an alert.
             data[NAMED_TEXT] = data.pop("summary")
         return replace(event, data=data)

@@ -96,7 +96,7 @@ class Scheduling:
         self._waiting = waiting
         self._timing = timing
         self._running = RunningActions(cluster, cluster_state, transitions, agents, peers, now)
-        self.start_checks = StartChecks(cluster, cluster_state, recorder, transitions, planner, executor, agents, clock)
+        self.start_checks = StartChecks(cluster, cluster_state, transitions, planner, executor, agents, clock)
         self.recent: deque[tuple[int, Snapshot]] = deque(maxlen=_SNAPSHOTS_KEPT)  # with their transitions' numbers
         self._began = clock()
         self._is_first = not cluster_state.transitions  # nobody has led this cluster to anything yet

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from hamgr.advice import advise_new_manifest
+from hamgr.api.codes import WORKLOAD
 from hamgr.api.status import Finding
 from hamgr.kube.cache import Cache
 from hamgr.kube.claim_marks import (
@@ -351,4 +352,5 @@ def _list_stray_writes(claims: list[Obj]) -> Iterator[Finding]:
                 f"claim {namespace_of(claim)}/{name_of(claim)} may differ from the database by stray writes: "
                 f"{marks.stray_writes}. hamgr does not overwrite it. Save the rows that you need, then {remedy}"
             )
-            yield Finding("stray-writes", text)
+            data = {WORKLOAD: f"{namespace_of(claim)}/{marks.workload}"} if marks.workload else {}
+            yield Finding("stray-writes", text, data=data)

@@ -63,8 +63,8 @@ def test_webhooks_chats_and_programs_do_not_wait_for_a_dead_dns_pod(request, tmp
         hosts = serve_hooks()
         urls = "http://hooks.monitoring.svc/x", "http://hooks.example.com", f"file:{tmp_path}/url"
         sender = start_sender(tmp_path, *({"webhook": url} for url in urls), {"path": "mail"})
-        sender.tell(LOST)
-        wait_until(lambda: sender.is_idle, 90)
+        receipt = sender.send(LOST)
+        wait_until(lambda: receipt.has_ended, 90)
     assert sorted(hosts) == ["chat.monitoring.svc", "hooks.example.com", "hooks.monitoring.svc", "mail.monitoring.svc"]
 
 
@@ -78,8 +78,8 @@ def test_a_webhook_gets_its_last_known_address_when_the_only_dns_pod_is_dead(req
         sender = start_sender(tmp_path, {"webhook": "http://hooks.example.com"}, look_up_every_s=300)
         wait_until(lambda: lookups.recall_addresses("hooks.example.com"))
         dns.is_down = True
-        sender.tell(LOST)
-        wait_until(lambda: sender.is_idle, 90)
+        receipt = sender.send(LOST)
+        wait_until(lambda: receipt.has_ended, 90)
     assert hosts == ["hooks.example.com"]
 
 

@@ -271,10 +271,9 @@ def test_a_webhook_that_fails_for_two_minutes_gets_every_alert_in_order(desk, ho
     clock.now += 125
     fail_three_more_times(lambda: len(hook.posted))
     assert "answered 503" in desk.troubles()
-    assert not desk.sender.is_idle
+    assert desk.counted() == {}
     hook.answers = []
-    wait_until(lambda: desk.sender.is_idle)
-    assert (desk.counted(), desk.troubles()) == ({("chat", "delivered"): 150}, "")
+    wait_until(lambda: (desk.counted(), desk.troubles()) == ({("chat", "delivered"): 150}, ""))
     assert [each["sequence"] for each in hook.posted[-150:]] == list(range(1, 151))
 
 
@@ -302,7 +301,7 @@ def test_a_program_that_fails_for_two_minutes_is_run_again_and_delays_no_other_e
     wait_until(lambda: desk.arrived("x.2"))
     clock.now += 125
     fail_three_more_times(lambda: failures.stat().st_size)
-    assert not desk.sender.is_idle
+    assert desk.counted() == {("mail", "delivered"): 1}
     (desk.directory / "go").touch()
     wait_until(lambda: desk.counted() == {("mail", "delivered"): 2})
 

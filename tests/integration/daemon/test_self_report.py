@@ -6,10 +6,10 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from fixtures.chat import WatchedSender
 from fixtures.waiting import wait_until
 
 from hamgr.alerts.directories import Directories
-from hamgr.alerts.sender import AlertSender
 from hamgr.daemon.self_report import Pinger, SelfReport
 from hamgr.daemon.settings import Settings, SettingsError, load_settings
 from hamgr.store.errors import EtcdFull, StoreUnavailable
@@ -47,7 +47,7 @@ class Site(ThreadingHTTPServer):
 
     def start(self, node="n2"):
         settings = Settings.model_validate({"cluster": "t", "node": node, "etcd": {"endpoints": ["http://unused"]}})
-        sender = AlertSender("t", node, Directories(()), now=lambda: self.time)
+        sender = WatchedSender("t", node, Directories(()), now=lambda: self.time)
         self.reports.append(SelfReport(settings, self.directory, sender, self.stop))
         return self.reports[-1]
 

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl
 from greenlet import getcurrent
 from pydantic_core import to_json
 
-from hamgr.alerts.sender import AlertSender
+from hamgr.alerts.sender import AlertSender, Receipt
 from hamgr.daemon import heartbeats, mounts, wiring
 from hamgr.kube import connection, kubelets, pod_ports
 from hamgr.kube.kubelets import Heard
@@ -84,9 +84,14 @@ class Network:
         kubelets.dial_port = self._dial_kubelet
         _replace_in_hamgr(pod_ports.dial_pod, self._dial_pod)
         _replace_in_hamgr(pod_ports.reach_pod, self._reach_pod)
-        AlertSender.tell, AlertSender.is_selected = lambda _, event: self.on_alert(event), lambda *_: True
+        AlertSender.tell, AlertSender.list_recipients = lambda _, event: self.on_alert(event), lambda _: ["chat"]
+        AlertSender.send_to = lambda _, recipients, event: self._deliver_alert(recipients, event)
         # This thread polls a pipe. In the light profile, only `hamgr report` and drills have questions for it.
         mounts.MountReporter._answer_for_long = lambda reporter, _: reporter._stop.wait()
+
+    def _deliver_alert(self, recipients, event):
+        self.on_alert(event)
+        return dict.fromkeys(recipients, Receipt(()))
 
     def request(self, method, url, headers, body, _request_timeout):
         """As the Kubernetes client's `RESTClientObject.request`."""

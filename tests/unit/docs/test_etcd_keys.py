@@ -22,6 +22,7 @@ WHOLE_KEYS = {
     "snapshots",
     "status",
     "stopped",
+    "warned",
     "writes",
 }
 

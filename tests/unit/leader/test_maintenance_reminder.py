@@ -1,34 +1,26 @@
 """When people are reminded of a maintenance."""
 
-from fixtures.checked_world import MemoryStore
+from fixtures.chat import Chat
 
 from hamgr.api.status import NodeStatus, StatusDoc
-from hamgr.leader.status.maintenance_reminder import KEY, MaintenanceReminder
-from hamgr.store.shared import StoredRecord
 
 OFF = StatusDoc("c", nodes=(NodeStatus("n1"),))
 ON = StatusDoc("c", nodes=OFF.nodes, maintenance=True)
 
 
 class Site:
-    """Successive leaders, and their sender."""
+    """sent: the texts by their hour."""
 
     def __init__(self):
-        self.store, self.minute, self.is_idle, self.sent = MemoryStore(), 0, True, {}
-        self.lead()
-
-    def lead(self):
-        self.reminder = MaintenanceReminder(self, StoredRecord(self.store, self.store, KEY))
-
-    def now(self):
-        return self.minute * 60.0
-
-    def tell(self, event):
-        self.sent[self.minute / 60] = event.text
+        self.minute, self.sent = 0, {}
+        self.chat = Chat(lambda: 1.8e9 + self.minute * 60, lambda: self.status)
 
     def hold(self, status, minutes):
+        self.status = status
         for _ in range(minutes):
-            self.reminder.remind(status)
+            self.chat.look()
+            for each in self.chat.hook.take():
+                self.sent[self.minute / 60] = each.text
             self.minute += 1
 
 
@@ -36,8 +28,9 @@ def test_reminders_come_after_two_hours_and_then_daily_whoever_leads():
     site = Site()
     for _ in range(60):
         site.hold(ON, 55)
-        site.lead()
-        site.reminder.remind(StatusDoc("c"))  # a new leader's status before it has read the configuration
+        site.chat.lead()
+        site.status = StatusDoc("c")  # a new leader's, before it has read the configuration
+        site.chat.look()
     assert list(site.sent) == [2, 26, 50]
     assert site.sent[2].startswith("maintenance has been on for 2 hours, so nothing fails over")
     assert "2 days" in site.sent[50]
@@ -49,16 +42,6 @@ def test_a_new_maintenance_counts_from_its_own_beginning():
     site.hold(OFF, 1)
     site.hold(ON, 121)
     assert list(site.sent) == [4]
-
-
-def test_the_next_leader_repeats_a_reminder_that_was_still_queued():
-    site = Site()
-    site.hold(ON, 120)
-    site.is_idle = False
-    site.hold(ON, 60)
-    site.lead()
-    site.hold(ON, 60)
-    assert list(site.sent) == [2, 3]
 
 
 def test_the_reminder_for_a_node_has_its_command():

@@ -1,37 +1,36 @@
 """Which changes of a verdict people are notified of."""
 
 import pytest
-from fixtures.checked_world import MemoryStore
+from fixtures.chat import Chat
+from fixtures.waiting import wait_until
 
-from hamgr.alerts.message import format_line, message_of
 from hamgr.api.status import REPLICA, AdoptedWorkload, Finding, NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
-from hamgr.leader.status.protection_alerts import FLAPPING_LASTS_S, KEY, LASTS_S, ProtectionAlerts
+from hamgr.leader.alerting.failovers import LASTS_S
+from hamgr.leader.alerting.notifier import FLAPPING_LASTS_S
 from hamgr.store.errors import StoreFull
-from hamgr.store.shared import StoredRecord
 
 WARNING, ALL_CLEAR = "cannot_fail_over", "can_fail_over"
 PODS = {"db-1": "n1"}
 
 
 class Site:
-    """Successive leaders, and their sender."""
+    """sent: the bodies of the last messages."""
 
     def __init__(self):
-        self.store, self.time, self.is_idle, self.names, self.sent = MemoryStore(), 0, True, ["db"], []
-        self.lead()
+        self.time, self.names, self.sent = 0, ["db"], []
+        self.chat = Chat(lambda: self.time, lambda: self.status)
 
     def lead(self):
-        self.alerts = ProtectionAlerts(self, StoredRecord(self.store, self.store, KEY), lambda: self.status, self.now)
+        self.chat.lead()
 
-    def now(self):
-        return self.time
-
-    def is_selected(self, word):
-        return word == "protection"
-
-    def tell(self, event):
-        self.sent.append(message_of(event))
+    def show(self, status, seconds=LASTS_S + 2):
+        self.status = status
+        for _ in range(int(seconds)):
+            self.time += 1
+            self.chat.look()
+        self.sent = self.chat.hook.bodies
+        return self.chat.hook.take()
 
     def hold(self, code="", seconds=LASTS_S + 2, text="the reason", node=""):
         """Let every workload have this finding for a while, and return the tasks of the new messages."""
@@ -39,11 +38,7 @@ class Site:
         ready = () if code == "workload-not-ready" else tuple(PODS)
         protected = tuple(WorkloadStatus(name, 1, ready=ready, pods=PODS) for name in names)
         findings = tuple(Finding(code, text, resource="" if node else name, node=node) for name in self.names if code)
-        self.status, self.sent = StatusDoc("c", protected=protected, findings=findings), []
-        for _ in range(int(seconds)):
-            self.time += 1
-            self.alerts.run_once()
-        return [each.facts["task"] for each in self.sent]
+        return [each.task for each in self.show(StatusDoc("c", protected=protected, findings=findings), seconds)]
 
 
 @pytest.fixture
@@ -74,7 +69,7 @@ def test_successive_leaders_send_one_warning_and_one_all_clear(site, code, task)
 )
 def test_a_message_does_not_repeat_its_summary(site, found, sent):
     site.hold("no-second-node", text=found)
-    assert site.sent[0].event.text == sent
+    assert site.sent[0]["full_text"] == sent
 
 
 def test_a_brief_obstacle_is_not_sent(site):
@@ -105,7 +100,7 @@ def test_a_pairs_all_clear_has_its_workloads_name_and_waits_for_the_replica(site
             ResourceStatus("db-db:0", role="Promoted", nodes=("n1",), purpose=REPLICA),
             ResourceStatus("db-db:1", role=replica_role, nodes=("n2",) * (replica_role != "Stopped"), purpose=REPLICA),
         )
-        site.status = StatusDoc(
+        status = StatusDoc(
             "c",
             nodes=(NodeStatus("n1", online=True), NodeStatus("n2", online=True)),
             resources=(
@@ -115,11 +110,7 @@ def test_a_pairs_all_clear_has_its_workloads_name_and_waits_for_the_replica(site
             adopted=(AdoptedWorkload("shop/deployment/db", "db-set", "db-db", is_pair=True, services=("db-writes",)),),
             findings=findings,
         )
-        site.sent = []
-        for _ in range(int(LASTS_S) + 2):
-            site.time += 1
-            site.alerts.run_once()
-        return [each.event.text for each in site.sent]
+        return [each.text for each in site.show(status)]
 
     assert hold("Unpromoted", Finding("single-hamgrd", "why")) == ["shop/deployment/db cannot fail over: why"]
     assert hold("Stopped") == []
@@ -139,8 +130,8 @@ def test_only_a_worse_answer_follows_a_warning(site):
 def test_many_workloads_with_one_cause_share_a_message(site):
     site.names = [f"db{number:02}" for number in range(100)]
     assert site.hold("no-second-node") == [WARNING]
-    assert site.sent[0].facts["workloads"].split() == site.names
-    assert site.sent[0].event.text.endswith("cannot fail over: the reason")
+    assert site.sent[0]["facts"]["workloads"].split() == site.names
+    assert site.sent[0]["full_text"].endswith("cannot fail over: the reason")
 
 
 def test_a_flapping_workload_keeps_its_warning_until_it_is_stable(site):
@@ -149,24 +140,22 @@ def test_a_flapping_workload_keeps_its_warning_until_it_is_stable(site):
     assert site.hold("", FLAPPING_LASTS_S) == [ALL_CLEAR]
 
 
-def test_a_message_that_was_still_queued_is_repeated_by_the_next_leader(site):
-    site.is_idle = False
-    for code, task in [("no-room", WARNING)] * 2 + [("", ALL_CLEAR)] * 2:
-        site.lead()
-        assert site.hold(code) == [task]
+def test_an_obstacle_that_endangers_the_data_follows_a_no_with_another_cause(site):
+    codes = ("no-second-node", "data-outside-claim", "no-second-node", "data-outside-claim")
+    assert [len(site.hold(code)) for code in codes] == [1, 1, 0, 0]
 
 
 def test_a_workload_that_is_no_longer_protected_gets_no_all_clear(site):
     site.hold("label-lost")
     site.names = []
-    assert (site.hold(seconds=600) + site.hold(), site.store.values[KEY]) == ([], {})
+    assert (site.hold(seconds=600) + site.hold(), site.chat.subjects) == ([], {})
 
 
 def test_a_store_that_takes_no_writes_does_not_hold_back_the_warning(site, monkeypatch):
     def refuse(*_arguments, **_options):
         raise StoreFull("it takes only fences")
 
-    monkeypatch.setattr(site.store, "fenced_txn", refuse)
+    monkeypatch.setattr(site.chat.store, "fenced_txn", refuse)
     assert site.hold("store-full") == [WARNING]
 
 
@@ -174,17 +163,17 @@ def test_a_store_that_takes_no_writes_does_not_hold_back_the_warning(site, monke
 def test_a_chat_message_names_each_workload_once(site, others, ending):
     site.names = ["shop/deployment/db", *others]
     site.hold("no-second-node", text="shop/deployment/db can run on no node but n1")
-    expected = f"WARNING: shop/deployment/db cannot fail over: it can run on no node but n1{ending}\n"
-    assert format_line(site.sent[0]).partition(" UTC ")[2] == expected
+    assert site.sent[0]["text"] == f"shop/deployment/db cannot fail over: it can run on no node but n1{ending}"
 
 
 def test_a_handover_waits_until_the_all_clear_is_on_record_but_not_for_a_dead_webhook(site):
     site.hold("no-room")
-    site.is_idle = False
-    assert (site.hold(), site.alerts.is_sending) == ([ALL_CLEAR], True)
-    site.is_idle = True
-    assert (site.hold(seconds=1), site.alerts.is_sending) == ([], False)
+    site.chat.hook.status = 503
+    assert (site.hold(), site.chat.notifier.is_sending) == ([], True)
+    site.chat.hook.status = 204
+    wait_until(lambda: site.chat.sender.is_idle)
+    assert (site.hold(seconds=1), site.chat.notifier.is_sending) == ([ALL_CLEAR], False)
     site.lead()
     assert site.hold() == []
-    site.is_idle = False
-    assert (site.hold("no-room", 30), site.alerts.is_sending) == ([WARNING], False)
+    site.chat.hook.status = 503
+    assert (site.hold("no-room", 30), site.chat.notifier.is_sending) == ([], False)

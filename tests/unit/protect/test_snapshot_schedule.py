@@ -1,20 +1,15 @@
 """What a schedule takes and deletes, and what people hear of it."""
 
-import time
-from types import SimpleNamespace
-
 import pytest
-from fixtures.snapshot_world import CLAIM, DB, READY, open_world
+from fixtures.schedule_world import ScheduleWorld
+from fixtures.snapshot_world import DB, open_world
 from hamgr_sandbox.snapshotter import CLASSES, SNAPSHOT_CLASS
 
 from hamgr.api.incident import text_of
-from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.kube.errors import Forbidden
-from hamgr.kube.objects import DEPLOYMENT, PV, name_of, uid_of
-from hamgr.protect.snapshots.keeper import SnapshotKeeper
+from hamgr.kube.objects import name_of, uid_of
 from hamgr.protect.snapshots.schedule import Schedule, explain_delay, is_due, list_expired, select_scheduled
 from hamgr.protect.snapshots.snapshot import Snapshot
-from hamgr.protect.workloads.workload import Workload
 
 HOUR, DAY, WORKLOAD = 3600, 86400, "default/deployment/db"
 
@@ -62,52 +57,10 @@ def test_a_first_snapshot_may_take_hours():
     assert "day-0 is not ready after 7 h" in explain_delay(Schedule(DAY), pending, 7 * HOUR)
 
 
-class Leader:
-    """The keeper with a catalog that reads the API server, and a clock that the test moves."""
-
-    def __init__(self, world):
-        self.world, self.kube, self.ahead_s, self.is_ready, self.stored, self.alerts = (
-            world,
-            world.kube,
-            0,
-            True,
-            {},
-            [],
-        )
-        world.annotate(DB, **{"hamgr.io/snapshot-every": "24h", "hamgr.io/snapshot-keep": "1"})
-        self.restart()
-
-    def restart(self):
-        cache = SimpleNamespace(
-            get=lambda *_: self.kube.get(CLAIM), find_pv=lambda *_: self.kube.get(PV.path("present"))
-        )
-        catalog = SimpleNamespace(is_complete=True, cache=cache, list_workloads=self._list_workloads)
-        record = SimpleNamespace(read=lambda: self.stored, update=lambda change: setattr(self, "stored", change({})))
-        self.keeper = SnapshotKeeper(self.kube, catalog, record, lambda: time.time() + self.ahead_s, lambda: None)
-
-    def _list_workloads(self):
-        pod = {"metadata": {"name": "db-1"}, "status": READY if self.is_ready else {}}
-        return [Workload(DEPLOYMENT, self.kube.get(DB), (pod,))]
-
-    def look(self, after_s=20):
-        """Return the status of the workload's snapshots."""
-        self.ahead_s += after_s
-        for _ in range(2):
-            self.keeper.run_once()
-            self.keeper.record_news(SimpleNamespace(emit=lambda _, text, **data: self.alerts.append(data["task"])))
-        return self.keeper.add_to(StatusDoc("t", protected=(WorkloadStatus(WORKLOAD),))).protected[0].snapshots
-
-    def finish(self, **status):
-        for each in map(Snapshot, self.world.list_snapshots()):
-            if not each.is_ready:
-                done = {"readyToUse": True, "creationTime": text_of(time.time() + self.ahead_s)}
-                self.kube.patch_merge(f"{each.path}/status", {"status": status or done})
-
-
 @pytest.fixture
 def leader(tmp_path, capsys):
     with open_world(tmp_path, capsys) as world:
-        yield Leader(world)
+        yield ScheduleWorld(world)
 
 
 def test_the_next_snapshot_replaces_the_last_once_it_is_ready(leader):

@@ -3,13 +3,13 @@
 from concurrent.futures import Future
 
 import pytest
+from fixtures.chat import Chat
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 from fixtures.leader_world import at_once
 from fixtures.supply import supply
 
-from hamgr.alerts.message import message_of
-from hamgr.api.status import Finding
+from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib import history
 from hamgr.cib.ocf import ExecStatus, Ocf
 from hamgr.kube.objects import ADOPTED_GATE, ANNOTATION_LENT, LABEL_INSTANCE
@@ -26,6 +26,7 @@ def settle(day):
     for _ in range(4):
         day.advance(6)
         day.rest()
+        day.chat.look()
     return [step.partition("@")[0] for step in day.trace if " db:" in step]
 
 
@@ -38,6 +39,7 @@ def outdate(day, instance):
 @pytest.fixture
 def day():
     day = SetDay(file_with("pair"))
+    day.chat = Chat(lambda: day.time, lambda: StatusDoc("t"), lambda: [day.leader.resources.start_checks])
     settle(day)
     day.trace.clear()
     day.events = []
@@ -53,8 +55,7 @@ def test_the_primary_keeps_its_role_when_the_replica_returns_from_a_crash(day):
     day.lose(*day.where("db:1"))
     assert settle(day) == ["start db:1"]
     assert "start-impossible" in [each.code for each in Desk(day).look().findings]
-    messages = [each.event for each in map(message_of, day.events) if each and each.kind == "protection"]
-    assert [(each.data["task"], "db:1 is older" in each.text) for each in messages] == [("start_refused", True)]
+    assert [(each.task, "db:1 is older" in each.text) for each in day.chat.hook.take()] == [("start_refused", True)]
 
     del day.executor.check_start
     assert settle(day)[1:] == ["demote db:0", "promote db:1", "stop db:0", "start db:0"]
@@ -90,11 +91,12 @@ def test_a_forced_restart_reaches_the_primary_too(day):
 
 def test_a_refusal_that_ends_at_once_is_no_alert(day):
     outdate(day, "db:1")
-    day.advance(1)
-    day.advance(1)
+    for _ in range(2):
+        day.advance(1)
+        day.chat.look()
     del day.executor.check_start
     assert settle(day) == ["stop db:1", "start db:1"]
-    assert "protection" not in [each.code for each in day.events]
+    assert day.chat.hook.take() == []
 
 
 @pytest.mark.parametrize("is_refused", [True, False])

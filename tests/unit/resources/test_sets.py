@@ -1151,16 +1151,6 @@ def test_what_an_instance_had_alone_is_an_event_once() -> None:
     assert text.endswith("1 transaction (0-2-7)")
 
 
-@pytest.mark.parametrize("prefix", ["log-space-", "differs-"])
-def test_each_new_announcement_is_one_event_for_the_chat(prefix):
-    world = SetWorld.at_rest(TEXT)
-    monitor = next(op for op in world.executor.recurring() if op.resource == "db" and op.name != promoted_in(world))
-    for text in ("first", "first", None, "second"):
-        said = {f"{prefix}{monitor.name}": text}
-        world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=said))
-    assert [text.rsplit(": ", 1)[1] for code, text in world.told if code == "protection"] == ["first", "second"]
-
-
 @pytest.mark.parametrize("cordoned", [True, False])
 def test_a_replica_that_has_caught_up_is_news_while_a_node_is_cordoned(cordoned: bool) -> None:
     world = SetWorld.at_rest(TEXT)
