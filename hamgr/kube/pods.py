@@ -60,6 +60,7 @@ _HOPELESS = {
 # With CreateContainerConfigError: the kubelet has waited a second for a Secret or ConfigMap that it had not needed for
 # minutes, as that of a parked pod, and tries again (pkg/kubelet/util/manager/watch_based_manager.go).
 _PASSES = re.compile(r"failed to sync \S+ cache")
+_NOT_STARTED = ("StartError", "ContainerCannotRun")  # with these reasons, the message is the runtime's and no log
 _LOG_LINES, _LOG_WIDTH = 4, 200  # of a failed container, in messages
 
 
@@ -253,19 +254,29 @@ def _containers(pod: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
 
 def _endings(pod: Mapping[str, Any]) -> str:
     ended = [c for c in _containers(pod) if (c.get("state") or {}).get("terminated")]
-    return "; ".join(f"container {c['name']} {_ending(pod, c['state']['terminated'])}" for c in ended)
+    return "; ".join(f"container {each['name']} {_last_ending(pod, each)}" for each in ended)
 
 
 def _last_ending(pod: Mapping[str, Any], container: Mapping[str, Any]) -> str:
-    last = (container.get("state") or {}).get("terminated") or (container.get("lastState") or {}).get("terminated")
-    return _ending(pod, last) if last else "has not run yet"
+    """Say how a container has ended. Its log is quoted only if hamgr runs the pod."""
+    current = (container.get("state") or {}).get("terminated")
+    terminated = current or (container.get("lastState") or {}).get("terminated")
+    if not terminated:
+        return "has not run yet"
+    ending, reason = f"ended with exit code {terminated.get('exitCode')}", terminated.get("reason")
+    if LABEL_CLUSTER in labels_of(pod) or reason in _NOT_STARTED:
+        said = _shorten_log(str(terminated.get("message") or ""))
+        return f"{ending} ({quote_output(said, pod)})" if said else ending
+    if reason:
+        ending += f", reason {reason}"
+    logs = f"kubectl -n {namespace_of(pod)} logs {name_of(pod)} -c {container['name']}"
+    return f"{ending} (`{logs}{'' if current else ' --previous'}` shows its log)"
 
 
-def _ending(pod: Mapping[str, Any], terminated: Mapping[str, Any]) -> str:
-    lines = filter(None, map(str.strip, str(terminated.get("message") or "").splitlines()))
-    said = " | ".join(line[:_LOG_WIDTH] for line in list(lines)[-_LOG_LINES:])
-    said = "".join(character if character.isprintable() else " " for character in said)
-    return f"ended with exit code {terminated.get('exitCode')}" + (f" ({quote_output(said, pod)})" if said else "")
+def _shorten_log(log: str) -> str:
+    lines = list(filter(None, map(str.strip, log.splitlines())))
+    said = " | ".join(line[:_LOG_WIDTH] for line in lines[-_LOG_LINES:])
+    return "".join(character if character.isprintable() else " " for character in said)
 
 
 def _unready(pod: Mapping[str, Any]) -> str:

@@ -1,7 +1,7 @@
 """Masks what Kubernetes quotes from a workload: the output of its containers and probes, and parts of its spec.
 
-The gateway masks each object's status as it arrives, and `PodEvent.read` masks Events. No later output has to, but
-`quote_output` decides whether a report may repeat what a container has printed.
+The gateway masks each object's status as it arrives, and `PodEvent.read` masks Events. No later output has to.
+Only the output of a pod that hamgr runs is ever quoted: of other pods, hamgrd need not know the secrets.
 """
 
 import re
@@ -25,7 +25,7 @@ def mask_quote(text: str, subject: Mapping[str, Any]) -> str:
 
 
 def quote_output(text: str, pod: Mapping[str, Any]) -> str:
-    """Return the output of this pod's container or probe for a report, unless it may hold an unknown Secret's value."""
+    """Return the log of a pod that hamgr runs for a report, unless it may hold an unknown Secret's value."""
     if text and READ.refused:
         for each in references(pod):
             if each.kind is SECRET and SECRET.path(each.name, namespace_of(pod)) in READ.refused:

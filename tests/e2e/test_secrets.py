@@ -36,8 +36,8 @@ LEAKY = CONTAINER | {
 }
 QUOTES = {
     "hang": "probe failed: command timed out after 1s",
-    "refuse": "probe failed: refused ***",
-    "crash": "gave up on *** and *** in redis-cli -a ***",
+    "refuse": "probe failed (`kubectl -n default describe pod shop-",
+    "crash": "exit code 3, reason Error (`kubectl -n default logs shop-",
 }
 COMMANDS = (
     *("status --full", "status -o json", "events -n 300", "incident --since 1h --full", "incident --since 1h -o html"),

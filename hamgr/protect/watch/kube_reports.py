@@ -1,5 +1,6 @@
 """Reads the Events about a pod that does not serve. A failed mount or a running image pull shows nowhere else."""
 
+import re
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -7,15 +8,16 @@ from math import inf
 
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import EVENT, Obj, namespace_of, revision_of, uid_of
+from hamgr.kube.objects import EVENT, Obj, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.pod_events import PodEvent, read_message
-from hamgr.kube.quoted import quote_output
 from hamgr.threads.chore import Chore
 
 _IDLE_S = 60.0
 _BUSY_S = 0.25  # between two requests, however many pods wait
 _FIRST_S, _SHARE, _LONGEST_S = 0.5, 0.1, 10.0  # the pause for one object grows with its wait
-_WITH_OUTPUT = ("Unhealthy", "ProbeWarning")  # such as "Readiness probe failed: OUTPUT"
+_WITH_OUTPUT = ("Unhealthy", "ProbeWarning", "FailedPostStartHook", "FailedPreStopHook")
+_HEADLINE = re.compile(r"(?:Liveness|Readiness|Startup) probe \w+")
+_KUBELETS_WORDS = re.compile(r"command timed out(?: after \d{1,4}s)?|statuscode: \d{3}\b|connection refused")
 _OUTDATED = ("FailedScheduling", "FailedAttachVolume")  # once the disk is attached; hamgr sees both without Events
 
 
@@ -83,10 +85,17 @@ def select_latest(events: Iterable[Obj], subject: Obj) -> KubeReport:
     current = (each for each in events if _is_foreign(each) and each.get("reason") not in _OUTDATED)
     last = max(current, key=lambda each: (len(revision_of(each)), revision_of(each)), default={})
     reason, message = str(last.get("reason", "")), read_message(last, subject)
-    if reason in _WITH_OUTPUT and "containers" in subject["spec"]:
-        what, colon, output = message.partition(": ")
-        message = f"{what}{colon}{quote_output(output, subject)}"
+    if reason in _WITH_OUTPUT:
+        message = _leave_out_output(reason, message, subject)
     return KubeReport(reason, message, last.get("type") == "Warning")
+
+
+def _leave_out_output(reason: str, message: str, pod: Obj) -> str:
+    """Shorten such as "Readiness probe failed: OUTPUT". The output may have a secret that hamgrd does not know."""
+    headline = found[0] if (found := _HEADLINE.match(message)) else reason
+    if cause := _KUBELETS_WORDS.search(message):
+        headline += f": {cause[0]}"
+    return f"{headline} (`kubectl -n {namespace_of(pod)} describe pod {name_of(pod)}` shows the output)"
 
 
 def _is_foreign(event: Obj) -> bool:

@@ -4,7 +4,7 @@ import pytest
 from fixtures.checked_world import ScriptedKube
 
 from hamgr.kube.errors import Forbidden, from_status
-from hamgr.kube.objects import SECRET
+from hamgr.kube.objects import LABEL_CLUSTER, SECRET
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import judge_pod
 from hamgr.kube.quoted import mask_status
@@ -49,12 +49,12 @@ def test_a_refusal_that_quotes_a_pod_is_masked():
     assert "DB_PASSWORD=***" in error.message
 
 
-def report_on_crash(secret):
+def report_on_crash(secret, labels):
     """What hamgrd says of a pod with this Secret, whose container and probe have printed "tiger"."""
-    ended = {"exitCode": 1, "message": "tiger was refused"}
+    ended = {"exitCode": 1, "reason": "Error", "message": "tiger was refused"}
     status = {"name": "db", "state": {"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": ended}}
     pod = {
-        "metadata": {"name": "db-0", "namespace": "shop"},
+        "metadata": {"name": "db-0", "namespace": "shop", "labels": labels},
         "spec": {"containers": [{"name": "db", "envFrom": [{"secretRef": {"name": secret}}]}]},
         "status": {"containerStatuses": [status]},
     }
@@ -62,18 +62,37 @@ def report_on_crash(secret):
     return judge_pod(pod).why, select_latest([event], pod).message
 
 
-def test_no_output_is_quoted_while_a_secret_of_the_pod_may_not_be_read():
-    kube, path = ScriptedKube(), SECRET.path("db", "shop")
+def test_no_output_of_a_protected_pod_is_quoted():
+    log, probe = report_on_crash("db", {})
+    assert log.endswith("exit code 1, reason Error (`kubectl -n shop logs db-0 -c db --previous` shows its log)")
+    assert probe == "Readiness probe failed (`kubectl -n shop describe pod db-0` shows the output)"
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "kept"),
+    [
+        ("Unhealthy", "Liveness probe failed: tiger: connection refused", "Liveness probe failed: connection refused"),
+        ("Unhealthy", "Readiness probe errored and resulted in unknown state: tiger", "Readiness probe errored"),
+        ("ProbeWarning", "Readiness probe warning: Response body: tiger", "Readiness probe warning"),
+        ("FailedPostStartHook", "Exec lifecycle hook failed - message: tiger", "FailedPostStartHook"),
+    ],
+)
+def test_only_the_kubelets_own_words_about_a_probe_or_hook_are_kept(reason, message, kept):
+    event = {"metadata": {}, "reason": reason, "message": message}
+    assert select_latest([event], make_pod("x")).message.partition(" (`kubectl")[0] == kept
+
+
+def test_the_log_of_hamgrs_own_pod_is_quoted_unless_a_secret_of_it_may_not_be_read():
+    kube, path, own = ScriptedKube(), SECRET.path("db", "shop"), {LABEL_CLUSTER: "main"}
     kube.refusals.append(("GET", path, 403, 'User "hamgrd" cannot get resource "secrets"'))
     with pytest.raises(Forbidden):
         kube.get(path)
-    log, probe = report_on_crash("db")
-    assert "tiger" not in log + probe
+    log, _ = report_on_crash("db", own)
+    assert "tiger" not in log
     assert "exit code 1 (its output is left out" in log
-    assert probe.startswith("Readiness probe failed: its output is left out")
-    assert all("was refused" in each for each in report_on_crash("another"))
+    assert "was refused" in report_on_crash("another", own)[0]
 
     kube.refusals.clear()
     kube.objects[path] = {"data": {}}
     kube.get(path)
-    assert all("was refused" in each for each in report_on_crash("db"))
+    assert "was refused" in report_on_crash("db", own)[0]
