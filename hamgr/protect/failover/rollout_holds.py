@@ -29,7 +29,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.taints import explain_taints
 from hamgr.kube.takers import allows_sharing, is_exclusive
 from hamgr.kube.volumes import written_claims
-from hamgr.kube.workloads import find_parent
+from hamgr.kube.workloads import find_parent, format_id
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
@@ -56,7 +56,8 @@ class RolloutHolds(Chore):
         wanted: dict[str, str] = {}
         if moved or taken or named:
             lost = dead.union(each.target.node for each in records if each.outcome is Outcome.PENDING)
-            sources = moved, taken, named, lost, self._catalog.list_workloads(), self._cache.changes(NODE, PVC)
+            changes = self._cache.changes(NODE, PVC), self._catalog.count_workload_changes()
+            sources = moved, taken, named, lost, self._catalog.list_workloads(), changes
             self._moved, wanted = self._chosen.of(sources, lambda: self._choose(moved, taken, named, lost))
         if wanted != self._wanted:
             self._wanted = wanted
@@ -68,18 +69,19 @@ class RolloutHolds(Chore):
         """Return the workloads to remember, and the annotation by node. lost: dead, or being fenced."""
         nodes = self._cache.list(NODE)
         closed = {name_of(node) for node in nodes if has_taint(node, FENCED)}.union(lost)
-        held = set()
+        held, writers = set(), set[str]()
         for name in moved | taken | named:
             workload = self._catalog.find_workload(name)
             if workload is None or not self._needs_one_pod(workload):
                 continue
             if name in taken or name in named or self._is_left_one_node(workload, nodes, closed):
                 held.add(name)
+                writers.update(self._list_writers(workload))
         if not (held and nodes):
             return set(), {}
         # On a fenced Node the write could conflict with the fence's own, and a cloud may delete that Node.
         holder = min(nodes, key=lambda n: (name_of(n) in closed, HELD_ROLLOUTS not in labels_of(n), name_of(n)))
-        return held & (moved | taken), {name_of(holder): " ".join(sorted(held))}
+        return held & (moved | taken), {name_of(holder): " ".join(sorted(held | writers))}
 
     def _needs_one_pod(self, workload: Workload) -> bool:
         """Return whether a Deployment could add a pod that writes to a disk which is meant for one."""
@@ -88,6 +90,15 @@ class RolloutHolds(Chore):
             return is_exclusive(workload.obj) and all(kind is DEPLOYMENT for kind, _ in parents)
         claims = (self._cache.get(PVC, name, workload.namespace) for name in written_claims(workload.template))
         return workload.kind is DEPLOYMENT and not allows_sharing(workload.obj) and any(map(is_exclusive, claims))
+
+    def _list_writers(self, workload: Workload) -> Iterator[str]:
+        """Yield the Deployments that write to a protected claim. A scale request shows the policy no template."""
+        if workload.kind is not PVC:
+            return
+        for kind, obj in self._catalog.list_claim_users(workload.namespace):
+            is_writer = name_of(workload.obj) in written_claims(obj["spec"]["template"])
+            if kind is DEPLOYMENT and is_writer and not allows_sharing(obj):
+                yield format_id(workload.namespace, kind, name_of(obj))
 
     def _is_left_one_node(self, workload: Workload, nodes: Sequence[Obj], closed: Collection[str]) -> bool:
         """Return whether a fence keeps the workload off a node, and at most one other could run it."""

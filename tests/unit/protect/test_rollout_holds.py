@@ -9,6 +9,7 @@ from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.objects import DEPLOYMENT, HELD_ROLLOUTS, NODE, POD, PVC, annotations_of, name_of
 from hamgr.kube.takers import ANNOTATION_SHARED
+from hamgr.kube.workloads import PROTECTED
 from hamgr.protect.failover.rollout_holds import RolloutHolds
 
 DB = "default/deployment/db"
@@ -114,6 +115,16 @@ def test_a_shared_disk_or_unprotect_ends_the_listing(world, exempt):
     assert world.read_holds()
     exempt(world)
     assert world.read_holds() == {}
+
+
+def test_with_the_label_on_its_claim_the_deployment_is_listed_too_unless_it_may_share(world):
+    world.labelled.change(DEPLOYMENT, "db", metadata={"labels": {}})
+    world.kube.change(PVC, "data-db", metadata={"labels": PROTECTED})
+    world.pass_time()
+    world.begin_fence()
+    assert world.read_holds() == {"n1": f"{DB} default/pvc/data-db"}
+    world.labelled.change(DEPLOYMENT, "db", metadata=SHARED)
+    assert world.read_holds() == {"n1": "default/pvc/data-db"}
 
 
 def test_the_list_leaves_a_node_that_is_fenced(world):
