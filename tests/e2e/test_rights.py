@@ -122,7 +122,7 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
     for_protected = Right("default", "networking.k8s.io", "networkpolicies", "list")
     for_lost_backup = Right("hamgr-system", "", "secrets", "create")  # real/test_light_store.py uses it
     # real/test_full_disk.py uses these
-    for_usage = {Right("hamgr-system", "", "serviceaccounts/token", "create"), Right("", "", "nodes/metrics", "get")}
+    for_usage = {Right("hamgr-system", "", "serviceaccounts/token", "create"), Right("", "", "nodes/stats", "get")}
     unused = granted() - set().union(*map(used, asked)) - for_usage
     assert unused <= {*for_refusals, *for_sets, for_protected, for_lost_backup, for_nodes_without_hamgrd}
 

@@ -136,7 +136,7 @@ metadata:
   name: hamgrd-disk-usage
 rules:
   - apiGroups: [""]
-    resources: [nodes/metrics]
+    resources: [nodes/stats]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

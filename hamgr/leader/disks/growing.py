@@ -6,8 +6,9 @@ from math import ceil
 
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import STORAGE_CLASS, Obj, name_of, namespace_of
+from hamgr.kube.objects import STORAGE_CLASS, Obj, listed_in, name_of, namespace_of
 from hamgr.kube.occupants import parse_amounts
+from hamgr.protect.workloads.catalog import Catalog
 
 _GI = 1 << 30
 _FACTOR = 1.5
@@ -19,8 +20,9 @@ _REREAD_S = 30.0
 class GrowthAdvice:
     """Used by one thread, which it may keep waiting for the API server."""
 
-    def __init__(self, kube: Kube, clock: Callable[[], float]) -> None:
+    def __init__(self, kube: Kube, catalog: Catalog, clock: Callable[[], float]) -> None:
         self._kube = kube
+        self._catalog = catalog
         self._clock = clock
         self._classes: dict[str, tuple[float, bool | None]] = {}
 
@@ -50,10 +52,21 @@ class GrowthAdvice:
         wanted = _round_up(max(size * _FACTOR, size + 2 * missing, *map(_read_request, claims)))
         patch = json.dumps({"spec": {"resources": {"requests": {"storage": wanted}}}}, separators=(",", ":"))
         names = " ".join(map(name_of, claims))
+        then = f", and put {wanted} into the manifest too"
+        if any(map(self._is_from_template, claims)):
+            then = ". Leave the manifest as it is: Kubernetes refuses a change of volumeClaimTemplates"
         return (
             f"Free some space, or grow {'both claims' if len(claims) > 1 else 'the claim'} with `kubectl -n "
-            f"{namespace_of(fullest)} patch pvc {names} -p '{patch}'`, and put {wanted} into the manifest too"
+            f"{namespace_of(fullest)} patch pvc {names} -p '{patch}'`{then}"
         )
+
+    def _is_from_template(self, claim: Obj) -> bool:
+        stem, _dash, ordinal = name_of(claim).rpartition("-")
+        for _, workload in self._catalog.list_claim_users(namespace_of(claim)):
+            for template in listed_in(workload["spec"], "volumeClaimTemplates"):
+                if ordinal.isdecimal() and stem == f"{name_of(template)}-{name_of(workload)}":
+                    return True
+        return False
 
     def _may_grow(self, name: str) -> bool | None:
         """Return None if there is no such class."""

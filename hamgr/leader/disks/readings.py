@@ -15,7 +15,7 @@ from hamgr.kube.kubelets import port_of
 from hamgr.kube.nodes import internal_address, ready
 from hamgr.kube.objects import NODE, POD, PVC, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.kube.volume_stats import KubeletError, Usage
+from hamgr.kube.volume_stats import KubeletError, KubeletRefusal, Usage
 from hamgr.kube.volumes import Claim, claims_of
 from hamgr.threads.chore import Chore
 
@@ -92,11 +92,13 @@ class UsageReader(Chore):
         node = self._cache.get(NODE, name)
         if node is None or not ready(node) or not (address := internal_address(node)):
             return {}, f"node {name} is not Ready, or has no internal address"
+        remedy = choose_advice("Upgrade the chart", advise_new_manifest())
         if not (token := self._get_token()):
-            remedy = choose_advice("Upgrade the chart", advise_new_manifest())
             return {}, f"hamgrd gets no token of the ServiceAccount {volume_stats.ACCOUNT}. {remedy}"
         try:
             return volume_stats.read_usage(address, port_of(node), token), ""
+        except KubeletRefusal as error:
+            return {}, f"the kubelet of {name} {error}. {remedy}"
         except KubeletError as error:
             return {}, f"the kubelet of {name} {error}"
 

@@ -53,7 +53,7 @@ class DiskWatch(Chore):
         self._wake = wake
         self.reader = UsageReader(kube, catalog.cache, namespace, clock)
         self._claims = ClaimWatch(catalog, {})
-        self._space = SpaceWatch(catalog, GrowthAdvice(kube, clock), {})
+        self._space = SpaceWatch(catalog, GrowthAdvice(kube, catalog, clock), {})
         self._is_loaded = False
         self._stored: tuple[Mapping[str, ClaimRecord], Mapping[str, SpaceRecord]] = {}, {}
         self._may_differ = False  # from what is stored

@@ -36,6 +36,6 @@ def test_the_account_whose_token_goes_to_kubelets_may_read_only_their_metrics():
         for each in rights
         if binding["roleRef"].items() >= {"kind": each["kind"], "name": each["metadata"]["name"]}.items()
     ]
-    assert role["rules"] == [{"apiGroups": [""], "resources": ["nodes/metrics"], "verbs": ["get"]}]
+    assert role["rules"] == [{"apiGroups": [""], "resources": ["nodes/stats"], "verbs": ["get"]}]
     assert len(binding["subjects"]) == 1
     assert "nodes/proxy" not in str(rights)

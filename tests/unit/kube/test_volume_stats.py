@@ -1,6 +1,6 @@
 """The usage of claims is read from a kubelet that signs its own certificate."""
 
-import gzip
+import json
 import ssl
 import threading
 from contextlib import contextmanager, suppress
@@ -13,12 +13,15 @@ from hamgr.kube import volume_stats
 from hamgr.kube.volume_stats import KubeletError, Usage, parse_usage, read_usage
 
 
-def write_metrics(claim, **values):
-    labels = f'{{namespace="shop",persistentvolumeclaim="{claim}"}}'
-    return "".join(f"# TYPE it gauge\nkubelet_volume_stats_{name}{labels} {value}\n" for name, value in values.items())
+def write_summary(*figures):
+    """Each pod has the claim `db` and a volume without a claim."""
+    scratch = {"name": "tmp", "availableBytes": 1, "capacityBytes": 2}
+    pods = [{"volume": [scratch, {"pvcRef": {"name": "db", "namespace": "shop"}, **each}]} for each in figures]
+    return json.dumps({"node": {}, "pods": [*pods, {"podRef": {"name": "without-volumes"}}]}).encode()
 
 
-FULL = write_metrics("db", available_bytes=0, capacity_bytes="2.147483648e+10", inodes=100, inodes_free=7).encode()
+FULL = write_summary({"availableBytes": 0, "capacityBytes": 20 << 30, "inodes": 100, "inodesFree": 7})
+ASKED = "/stats/summary", "Bearer limited"
 
 
 @contextmanager
@@ -41,16 +44,15 @@ def run_kubelet(answer):
         thread.join(30)
 
 
-def test_the_figures_come_compressed_for_the_given_token():
+def test_the_figures_come_for_the_given_token():
     def answer(request):
-        request.send_response(200 if request.headers["Authorization"] == "Bearer limited" else 403)
-        request.send_header("Content-Encoding", "gzip")
+        request.send_response(200 if (request.path, request.headers["Authorization"]) == ASKED else 403)
         request.end_headers()
-        request.wfile.write(gzip.compress(FULL))
+        request.wfile.write(FULL)
 
     with run_kubelet(answer) as address:
         assert read_usage(*address, "limited") == {("shop", "db"): Usage(20 << 30, 0, 100, 7)}
-    with run_kubelet(answer) as address, pytest.raises(KubeletError, match="answers 403"):
+    with run_kubelet(answer) as address, pytest.raises(KubeletError, match="needs to get nodes/stats"):
         read_usage(*address, "other")
     with pytest.raises(KubeletError, match="does not answer"):
         read_usage(*address, "limited")
@@ -66,19 +68,35 @@ def test_an_answer_that_trickles_is_given_up(monkeypatch):
 
     finished = []
     monkeypatch.setattr(volume_stats, "_ANSWER_S", 0.5)
-    with run_kubelet(answer) as address, suppress(KubeletError):
-        assert read_usage(*address, "limited") == {}
+    with run_kubelet(answer) as address, pytest.raises(KubeletError):
+        read_usage(*address, "limited")
     assert not finished
 
 
 @pytest.mark.parametrize(
-    "values",
+    "figures",
     [
-        {"available_bytes": 0, "capacity_bytes": 100, "used_bytes": 0, "inodes": 0, "inodes_free": 0},  # raw block
-        {"available_bytes": 0, "capacity_bytes": 0},
-        {"available_bytes": "NaN", "capacity_bytes": 100},
-        {"available_bytes": 1, "capacity_bytes": "1e+999"},
+        {"availableBytes": 0, "capacityBytes": 100, "usedBytes": 0, "inodes": 0, "inodesFree": 0},  # raw block
+        {"availableBytes": 0, "capacityBytes": 0},
+        {"capacityBytes": 100, "usedBytes": 100},
     ],
 )
-def test_figures_that_say_nothing_are_no_full_disk(values):
-    assert parse_usage(write_metrics("db", **values).encode()) == {}
+def test_figures_that_say_nothing_are_no_full_disk(figures):
+    assert parse_usage(write_summary(figures)) == {}
+
+
+def test_the_newest_figure_of_a_claim_counts():
+    new = {"time": "2027-01-01T00:02:00Z", "availableBytes": 1, "capacityBytes": 100}
+    old = {"time": "2027-01-01T00:01:00Z", "availableBytes": 50, "capacityBytes": 100}
+    assert parse_usage(write_summary(new, old)) == {("shop", "db"): Usage(100, 1)}
+
+
+@pytest.mark.parametrize("body", [b"<html>", b"[]", write_summary({"availableBytes": "1", "capacityBytes": 10**400})])
+def test_an_answer_that_is_no_summary_is_named(body):
+    def answer(request):
+        request.send_response(200)
+        request.end_headers()
+        request.wfile.write(body)
+
+    with run_kubelet(answer) as address, pytest.raises(KubeletError, match="cannot read"):
+        read_usage(*address, "limited")

@@ -9,7 +9,7 @@ from hamgr.api.verdict import Verdicts
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.daemon.metrics import cluster_metrics
-from hamgr.kube.objects import DEPLOYMENT, PVC, STORAGE_CLASS
+from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, STORAGE_CLASS
 from hamgr.leader.disks.readings import EXPIRES_S
 from hamgr.leader.disks.space import ANNOTATION_MIN_FREE
 from hamgr.web import pages
@@ -141,6 +141,21 @@ def test_a_class_that_cannot_grow_is_named(world):
     world.kube.objects[STORAGE_CLASS.path("disk")] = {"metadata": {}}
     world.leave(1)
     assert "its StorageClass disk cannot grow claims" in world.run()[0][2]
+
+
+def test_the_manifest_of_a_stateful_set_is_left_alone(world):
+    spec = world.labelled.find(DEPLOYMENT, "db")["spec"] | {"volumeClaimTemplates": [{"metadata": {"name": "data"}}]}
+    world.labelled.put(STATEFUL_SET, {"metadata": {"name": "set"}, "spec": spec})
+    world.bind("b", claim="data-set-0")
+    world.run_pod("data-set-0")
+    world.watch.follow_adopted(
+        (AdoptedWorkload("default/statefulset/set", "", "", disks=("disk",)),), {"disk": [("default", "data-set-0")]}
+    )
+    world.leave(1, claim="data-set-0")
+    ((_, _, text),) = world.run()
+    assert text.endswith(
+        f"{GROW % 'data-set-0'}. Leave the manifest as it is: Kubernetes refuses a change of volumeClaimTemplates"
+    )
 
 
 def test_a_pair_gets_one_warning_that_grows_both_claims_and_the_replicas_first(world):
