@@ -98,6 +98,13 @@ def _open(directory: Path, options: Options | None = None) -> Any:
 @click.option("--zones", metavar="ZONE,...", help="Zones of n1, n2, ... (disks of class sandbox-zonal are in one).")
 @click.option("--hamgrd/--no-hamgrd", default=True, help="Run hamgrd on each node.")
 @click.option("--system-pods", is_flag=True, help="Run DNS and the attacher as pods (real Kubernetes only).")
+@click.option(
+    "--snapshot-version",
+    type=click.Choice(["v1", "v1beta1"]),
+    default="v1",
+    show_default=True,
+    help="The version in which VolumeSnapshots are served.",
+)
 @click.option("--controllers-arg", multiple=True, metavar="ARG", help="Pass on to the controllers (repeatable).")
 @click.option("--node-arg", multiple=True, metavar="ARG", help="Pass on to the node agents (repeatable).")
 @_command
@@ -115,6 +122,7 @@ def up(
     controllers_arg: tuple[str, ...],
     node_arg: tuple[str, ...],
     system_pods: bool = False,
+    snapshot_version: str = "v1",
 ) -> None:
     """Start a sandbox; returns when it is ready for use."""
     options = Options(
@@ -130,6 +138,7 @@ def up(
         controllers_args=controllers_arg,
         node_args=node_arg,
         system_pods=system_pods,
+        snapshot_version=snapshot_version,
     )
     started = time.monotonic()
     opened = _open(directory, options)

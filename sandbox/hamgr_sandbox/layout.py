@@ -56,6 +56,7 @@ class Options:
     node_commands: dict[str, list[str]] = field(default_factory=dict)  # by name: run at each boot of a node
     system_pods: bool = False  # on a real Kubernetes, DNS and the attacher run as pods on the nodes
     proxy_mode: str = "nftables"  # of a real kube-proxy; or iptables
+    snapshot_version: str = "v1"  # the only one that the API server serves; or v1beta1
 
     @property
     def has_executor(self) -> bool:

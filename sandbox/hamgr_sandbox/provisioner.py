@@ -13,7 +13,7 @@ from hamgr_sandbox.controllers.volumes import PROVISIONER, SELECTED_NODE, claim_
 from hamgr_sandbox.controllers.workqueue import WorkQueue
 from hamgr_sandbox.disks import DRIVER, DiskInUse
 from hamgr_sandbox.growth import FIRST_SIZE, FULL_SIZE
-from hamgr_sandbox.snapshotter import Disks, handle_of, is_ready, snapshot_path
+from hamgr_sandbox.snapshotter import Disks, find_api, handle_of, is_ready, snapshot_path
 
 log = logging.getLogger(__name__)
 
@@ -116,7 +116,7 @@ class Provisioner:
         zone = await self._zone_for(claim) if is_zonal(storage_class) else ""
         volume = new_volume(claim, storage_class, zone)
         if (source := claim["spec"].get("dataSource") or {}).get("kind") == "VolumeSnapshot":
-            await self._restore(snapshot_path(key[0], source["name"]), volume)
+            await self._restore(snapshot_path(await find_api(self._client), key[0], source["name"]), volume)
         try:
             await self._client.post(_VOLUMES, volume)
             log.info("volume %s made for claim %s/%s", volume["metadata"]["name"], *key)

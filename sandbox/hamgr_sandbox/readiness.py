@@ -47,7 +47,7 @@ class Readiness:
         """Wait for etcd and the API server, then install the disk driver's objects. Raises SandboxError."""
         self._await(self._control_plane_missing, time.monotonic() + timeout_s)
         try:
-            seed.install(Path(self._record.kubeconfig))
+            seed.install(Path(self._record.kubeconfig), self._record.options.snapshot_version)
         except ApiError as error:
             raise SandboxError(f"the API server refuses the objects of the disk driver: {error}") from error
 

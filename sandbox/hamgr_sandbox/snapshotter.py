@@ -7,7 +7,7 @@ class says. As with Kubernetes' controller, a failed one is tried again, and its
 import asyncio
 import logging
 from datetime import UTC, datetime
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from hamgr_sandbox.client import ApiError, Client, Informer, Key, Object, key_of
 from hamgr_sandbox.controllers.workqueue import WorkQueue
@@ -17,15 +17,15 @@ log = logging.getLogger(__name__)
 
 SNAPSHOT_CLASS = "sandbox-snapshots"
 GROUP = "snapshot.storage.k8s.io"
-CLASSES = f"/apis/{GROUP}/v1/volumesnapshotclasses"
 _DEFAULT_CLASS = "snapshot.storage.kubernetes.io/is-default-class"
 _SOURCE_FINALIZER = "snapshot.storage.kubernetes.io/pvc-as-source-protection"
 _RETRY_S = 2.0
+_DISCOVERY_S = 0.5
 
 
-def _define(kind: str, plural: str, short_name: str, scope: str) -> Object:
+def _define(kind: str, plural: str, short_name: str, scope: str, served: str) -> Object:
     version = {
-        "name": "v1",
+        "name": served,
         "served": True,
         "storage": True,
         "subresources": {"status": {}},
@@ -44,15 +44,33 @@ def _define(kind: str, plural: str, short_name: str, scope: str) -> Object:
     }
 
 
-DEFINITION = _define("VolumeSnapshot", "volumesnapshots", "vs", "Namespaced")
-CLASS_DEFINITION = _define("VolumeSnapshotClass", "volumesnapshotclasses", "vsclass", "Cluster")
-CLASS: Object = {
-    "apiVersion": f"{GROUP}/v1",
-    "kind": "VolumeSnapshotClass",
-    "metadata": {"name": SNAPSHOT_CLASS, "annotations": {_DEFAULT_CLASS: "true"}},
-    "driver": DRIVER,
-    "deletionPolicy": "Delete",
-}
+class Install(NamedTuple):
+    """What a cluster needs for snapshots. classes: the path at which to create `snapshot_class`."""
+
+    definition: Object
+    class_definition: Object
+    classes: str
+    snapshot_class: Object
+
+
+def make_install(version: str) -> Install:
+    """version: the only one to be served. Tencent's driver comes with v1beta1."""
+    snapshot_class = {
+        "apiVersion": f"{GROUP}/{version}",
+        "kind": "VolumeSnapshotClass",
+        "metadata": {"name": SNAPSHOT_CLASS, "annotations": {_DEFAULT_CLASS: "true"}},
+        "driver": DRIVER,
+        "deletionPolicy": "Delete",
+    }
+    return Install(
+        _define("VolumeSnapshot", "volumesnapshots", "vs", "Namespaced", version),
+        _define("VolumeSnapshotClass", "volumesnapshotclasses", "vsclass", "Cluster", version),
+        f"/apis/{GROUP}/{version}/volumesnapshotclasses",
+        snapshot_class,
+    )
+
+
+DEFINITION, CLASS_DEFINITION, CLASSES, CLASS = make_install("v1")
 
 
 class Disks(Protocol):
@@ -62,9 +80,18 @@ class Disks(Protocol):
     def delete(self, handle: str) -> None: ...
 
 
-def snapshot_path(namespace: str, name: str) -> str:
-    """Where the API server has a VolumeSnapshot."""
-    return f"/apis/{GROUP}/v1/namespaces/{namespace}/volumesnapshots/{name}"
+async def find_api(client: Client) -> str:
+    """Return the path of the version that the API server serves, once it serves one."""
+    while True:
+        try:
+            return f"/apis/{(await client.get(f'/apis/{GROUP}'))['versions'][0]['groupVersion']}"
+        except ApiError:
+            await asyncio.sleep(_DISCOVERY_S)
+
+
+def snapshot_path(api: str, namespace: str, name: str) -> str:
+    """Where the API server has a VolumeSnapshot. api: from `find_api`."""
+    return f"{api}/namespaces/{namespace}/volumesnapshots/{name}"
 
 
 def handle_of(snapshot: Object) -> str:
@@ -85,10 +112,11 @@ class Snapshotter:
         self._disks = disks
         self._wanted: WorkQueue[Key] = WorkQueue("snapshotter", self._take)
         self._gone: WorkQueue[str] = WorkQueue("snapshotter", self._remove)
-        self._snapshots = Informer(client, f"/apis/{GROUP}/v1/volumesnapshots", on_event=self._seen)
         self._sources: WorkQueue[Key] = WorkQueue("snapshotter", self._protect_source)
 
     async def run(self) -> None:
+        self._api = await find_api(self._client)
+        self._snapshots = Informer(self._client, f"{self._api}/volumesnapshots", on_event=self._seen)
         async with asyncio.TaskGroup() as group:
             for loop in (self._snapshots.run(), self._wanted.run(), self._gone.run(), self._sources.run()):
                 group.create_task(loop)
@@ -111,13 +139,14 @@ class Snapshotter:
             status = {"readyToUse": False, "error": {"message": f"Failed to create snapshot: {error}"}}
             self._wanted.add_after(key, _RETRY_S)
         if status != snapshot.get("status"):
-            await self._client.patch(f"{snapshot_path(*key)}/status", {"status": {"error": None} | status})
+            await self._client.patch(f"{snapshot_path(self._api, *key)}/status", {"status": {"error": None} | status})
             log.info("snapshot %s/%s: %s", *key, status)
 
     async def _copy(self, snapshot: Object) -> int:
         """Its size in bytes. Raises DiskError, ApiError."""
         named = snapshot["spec"].get("volumeSnapshotClassName", SNAPSHOT_CLASS)
-        if refusal := (await self._client.get(f"{CLASSES}/{named}")).get("parameters", {}).get("refuse"):
+        snapshot_class = await self._client.get(f"{self._api}/volumesnapshotclasses/{named}")
+        if refusal := snapshot_class.get("parameters", {}).get("refuse"):
             raise DiskError(refusal)  # as a cloud does beyond its limit of snapshots
         claim = await self._client.get(_claim_path(_find_source(snapshot)))
         if not claim["spec"].get("volumeName"):

@@ -1,7 +1,7 @@
 """What a cluster does with namespaces, volumes in use and disruption budgets, in the place of its controllers.
 
 - A new namespace gets its default service account and the root certificate; a deleted one goes with all that is in it.
-- A claim goes when no pod uses it any more, a volume when no claim does (their protection finalizers).
+- A claim goes when no pod on a node uses it any more, a volume when no claim does (their protection finalizers).
 - A disruption budget's status says how many of its pods may go.
 """
 
@@ -94,7 +94,7 @@ class Lifecycle:
         used = {
             (volume.get("persistentVolumeClaim") or {}).get("claimName")
             for pod in self._registry.storage.items(_PODS, namespace)
-            if (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
+            if pod["spec"].get("nodeName") and (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
             for volume in pod["spec"].get("volumes") or []
         }
         for claim in waiting:

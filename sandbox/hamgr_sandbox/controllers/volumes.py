@@ -58,6 +58,7 @@ def decide(claim: Object, volumes: Iterable[Object], classes: Mapping[Key, Objec
             return Wait("FailedBinding", f'volume "{named}" already bound to a different claim.')
         return Bind(volume)
     reserved = [volume for volume in volumes if volume["spec"].get("claimRef") and _is_free_for(volume, claim)]
+    reserved = [volume for volume in reserved if _capacity(volume) >= objects.quantity(requested(claim))]
     delayed = is_delayed(claim, classes.get(("", class_name(claim, classes))))
     fitting = [volume for volume in volumes if not volume["spec"].get("claimRef") and _fits(volume, claim, classes)]
     fitting = [] if delayed else fitting

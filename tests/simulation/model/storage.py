@@ -32,6 +32,14 @@ class Storage:
     def create(self, handle, size_bytes):
         self._holders.setdefault(handle, None)
 
+    def copy(self, source, handle):
+        """Return the size. A disk of the model has no data."""
+        return 1
+
+    def delete(self, handle):
+        if self.holder(handle):
+            raise DiskInUse(handle, self.holder(handle))
+
     def holder(self, handle):
         return self._holders.get(handle)
 

@@ -230,13 +230,13 @@ def test_a_claim_in_use_waits_for_its_pods() -> None:
         claims = "/api/v1/namespaces/default/persistentvolumeclaims"
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         await api.ok("POST", claims, {"metadata": {"name": "data"}, "spec": spec})
-        user = pod("a")
+        user = pod("a", "n1")
         user["spec"]["volumes"] = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
         await api.ok("POST", PODS, user)
         await api.ok("DELETE", f"{claims}/data")
         await asyncio.sleep(0.05)
         assert (await api.ok("GET", f"{claims}/data"))["metadata"]["finalizers"] == ["kubernetes.io/pvc-protection"]
-        await api.ok("DELETE", f"{PODS}/a")
+        await api.ok("DELETE", f"{PODS}/a", {"gracePeriodSeconds": 0})
         await api.gone(f"{claims}/data")
 
     with_api(scenario)
