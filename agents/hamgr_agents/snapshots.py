@@ -9,14 +9,14 @@ from collections.abc import Iterator
 
 from hamgr.cib.instances import base_of
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_NODE, POD, PVC, Obj, instance_of, is_terminating, uid_of
-from hamgr.kube.snapshots import VOLUME_SNAPSHOT
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_NODE, POD, PVC, Kind, Obj, instance_of, is_terminating, uid_of
+from hamgr.kube.snapshots import NO_SNAPSHOT_API, create_snapshot, find_snapshot_kind
 from hamgr.kube.volumes import users_of_claim
 from hamgr.resources.executor.agent import ActionContext
 from hamgr_agents.cloning import Create, Discard, Donor, Wanted, towards_claim
 from hamgr_agents.observation import access, ask_for, look_up
 
-_DELETE_S = 2.0  # well below a monitor's timeout: a hung API server must not look like a hung disk
+_REQUEST_S = 2.0  # well below a monitor's timeout: a hung API server must not look like a hung disk
 
 
 def wanted_by(ctx: ActionContext) -> Wanted:
@@ -36,7 +36,7 @@ def needs_steps(ctx: ActionContext) -> bool:
     if not wanted.has_made(claim) or claim["spec"].get("volumeName") or is_terminating(claim):
         return False
     try:
-        return ask_for(ctx, VOLUME_SNAPSHOT, wanted.snapshot, wanted.namespace) is None
+        return ask_for(ctx, _find_kind(ctx), wanted.snapshot, wanted.namespace) is None
     except Forbidden:
         return False  # the provisioner goes on without our rights
 
@@ -56,17 +56,21 @@ def take_step(ctx: ActionContext) -> str:
 def discard_used(ctx: ActionContext) -> bool:
     """Delete the snapshot of a claim that is bound; False: there is none of ours to delete. Raises KubeError."""
     wanted = wanted_by(ctx)
-    snapshot = ask_for(ctx, VOLUME_SNAPSHOT, wanted.snapshot, wanted.namespace)
+    snapshot = ask_for(ctx, _find_kind(ctx), wanted.snapshot, wanted.namespace)
     if snapshot is None or not wanted.is_ours(snapshot) or is_terminating(snapshot):
         return False
     _delete(ctx, snapshot)
     return True
 
 
+def _find_kind(ctx: ActionContext) -> Kind:
+    return find_snapshot_kind(access(ctx).kube.within(_REQUEST_S))
+
+
 def _next_step(ctx: ActionContext) -> Create | Discard | str:
     wanted = wanted_by(ctx)
     try:
-        snapshot = ask_for(ctx, VOLUME_SNAPSHOT, wanted.snapshot, wanted.namespace)
+        snapshot = ask_for(ctx, _find_kind(ctx), wanted.snapshot, wanted.namespace)
     except Forbidden as error:
         return _refused(error)
     return towards_claim(wanted, snapshot, list(_donors(ctx)), time.time())
@@ -76,25 +80,23 @@ def _take(ctx: ActionContext, step: Create | Discard) -> str:
     try:
         if isinstance(step, Discard):
             _delete(ctx, step.snapshot)
+        elif step.obj["kind"] == PVC.name:
+            access(ctx).kube.post(PVC.collection(ctx.text("namespace")), step.obj)
         else:
-            kind = PVC if step.obj["kind"] == PVC.name else VOLUME_SNAPSHOT
-            access(ctx).kube.post(kind.collection(ctx.text("namespace")), step.obj)
+            create_snapshot(access(ctx).kube, _find_kind(ctx), ctx.text("namespace"), step.obj)
     except AlreadyExists:
         pass  # by a request of ours whose answer was lost, or of the last leader's
     except NotFound:
-        return (
-            f"the VolumeSnapshot API is not available ({VOLUME_SNAPSHOT.base.removeprefix('/apis/')}): install its "
-            "CRDs and the snapshot controller, or create the claim yourself"
-        )
+        return f"{NO_SNAPSHOT_API}. You can also create the claim yourself"
     except (Forbidden, Invalid) as error:
         return _refused(error)
     return step.why
 
 
 def _delete(ctx: ActionContext, snapshot: Obj) -> None:
-    path = VOLUME_SNAPSHOT.path(wanted_by(ctx).snapshot, ctx.text("namespace"))
+    path = _find_kind(ctx).path(wanted_by(ctx).snapshot, ctx.text("namespace"))
     try:
-        access(ctx).kube.delete(path, uid=uid_of(snapshot), grace=0, timeout_s=_DELETE_S)
+        access(ctx).kube.delete(path, uid=uid_of(snapshot), grace=0, timeout_s=_REQUEST_S)
     except NotFound, Conflict:
         return  # this one is gone already
 

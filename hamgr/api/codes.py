@@ -20,10 +20,20 @@ DATA_OUTSIDE_CLAIM, DATA_UNSURE = "data-outside-claim", "data-directory-unsure"
 DATA_AT_RISK = (DATA_OUTSIDE_CLAIM, DATA_UNSURE)  # a restart may erase the database
 DISK_FILLING, DISK_LOW, DISK_FULL, USAGE_UNKNOWN = "disk-filling", "disk-low", "disk-full", "disk-usage-unknown"
 CLAIM_LOST, CLAIM_REPLACED, CLAIM_ERASED, RESTORING = "claim-lost", "claim-replaced", "claim-erased", "restoring"
-SNAPSHOT_FAILED, SNAPSHOT_LATE = "snapshot-failed", "snapshot-late"
+RESTORE_UNFINISHED = "restore-unfinished"
+SNAPSHOT_FAILED, SNAPSHOT_LATE, SCHEDULE_LOST = "snapshot-failed", "snapshot-late", "snapshot-schedule-lost"
 DUMP_FAILED, DUMP_OVERDUE = "dump-failed", "dump-overdue"
 # A move frees no space and uses no backup, so these stop no drill or trial.
-IRRELEVANT_TO_DRILLS = (DISK_FILLING, DISK_LOW, DISK_FULL, SNAPSHOT_FAILED, SNAPSHOT_LATE, DUMP_FAILED, DUMP_OVERDUE)
+IRRELEVANT_TO_DRILLS = (
+    DISK_FILLING,
+    DISK_LOW,
+    DISK_FULL,
+    SNAPSHOT_FAILED,
+    SNAPSHOT_LATE,
+    SCHEDULE_LOST,
+    DUMP_FAILED,
+    DUMP_OVERDUE,
+)
 
 # The keys of a finding's `data`.
 COUNT = "count"  # how many findings it stands for
@@ -172,12 +182,12 @@ _NO_OBSTACLES = {
     "set-missing": Code(CRITICAL, YES),  # it names no resource, and those of the cluster file still fail over
     "namespace-deleted": Code(CRITICAL, YES),  # its own resources get `missing-workload`
     **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe replica-disk-small writes-unsafe"),
-    **_declare(CRITICAL, YES, "disk-full"),
-    **_declare(WARNING, YES, "claim-lost claim-replaced disk-filling disk-low"),
+    **_declare(CRITICAL, YES, "claim-replaced disk-full"),
+    **_declare(WARNING, YES, "claim-lost disk-filling disk-low restore-unfinished"),
     # hamgr stops or fences these pods by itself.
     **_declare(CRITICAL, YES, "late-pod misnamed-instance stray-instance unknown-instance unwatched-instance"),
     # No failover uses what is wrong here.
-    **_declare(WARNING, YES, "snapshot-failed snapshot-late"),
+    **_declare(WARNING, YES, "snapshot-failed snapshot-late snapshot-schedule-lost"),
     **_declare(WARNING, YES, "alert borrowed-label config-map configuration-invalid etcd-certificate-expires"),
     **_declare(
         WARNING, YES, "etcd-nearly-full etcd-not-compacting helper-refused key-unusable misconfigured scheduler"

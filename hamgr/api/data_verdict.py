@@ -14,6 +14,7 @@ class DataVerdict(StrEnum):
     OUTSIDE_CLAIM = "outside-claim"  # the server keeps its files in its container
     NO_DISK = "no-disk"
     UNRECORDED = "unrecorded"  # of a pair or an adopted database, whose verdict only its incident has
+    RESTORED = "restored"  # only in the year's record: `restore` has left writes behind
 
     @property
     def is_proved(self) -> bool:

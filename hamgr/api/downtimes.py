@@ -110,7 +110,7 @@ def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list
             known.setdefault(outage.resource, []).append((seconds(outage.since), seconds(outage.until or outage.since)))
     older = []
     for line in lines:
-        spans = known.get(line.workload, ())
+        spans = () if line.verdict == DataVerdict.RESTORED else known.get(line.workload, ())  # no incident has that
         if not any(line.since - _SAME_S <= since <= line.until or since < line.since < until for since, until in spans):
             older.append(line.to_incident())
     return sorted([*older, *logged], key=lambda incident: incident.began)
@@ -119,7 +119,7 @@ def add_older_outages(logged: Sequence[Incident], pages: Iterable[Page]) -> list
 def _encloses(line: Downtime, since: float, until: float) -> bool:
     """A command has measured a conversion from end to end. The leader has seen only some stops and starts of it."""
     is_inside = line.since + _SAME_S < since <= line.until and until <= line.until + _SAME_S
-    return is_inside and line.is_planned and line.verdict == DataVerdict.UNRECORDED
+    return is_inside and line.is_planned and line.verdict in (DataVerdict.UNRECORDED, DataVerdict.RESTORED)
 
 
 def _drop_inner_lines(lines: Iterable[Downtime]) -> list[Downtime]:
@@ -127,7 +127,8 @@ def _drop_inner_lines(lines: Iterable[Downtime]) -> list[Downtime]:
     last: dict[str, Downtime] = {}
     for line in sorted(lines, key=lambda each: each.since):
         outer = last.get(line.workload)
-        if not (outer and line.is_planned and _encloses(outer, line.since, line.until)):
+        is_inner = outer and line.is_planned and _encloses(outer, line.since, line.until)
+        if not is_inner or line.verdict == DataVerdict.RESTORED:
             kept.append(line)
             last[line.workload] = line
     return kept

@@ -71,6 +71,8 @@ def describe_verdict(workload: str, verdict: DataVerdict) -> str:
     """Return a sentence for an outage of which nothing is left but its verdict."""
     if verdict is DataVerdict.NO_DISK:
         return _NO_CLAIM.format(workload)
+    if verdict is DataVerdict.RESTORED:
+        return f"A restore has given {workload} another disk. Its later writes stayed on the replaced one."
     if verdict is DataVerdict.UNRECORDED:
         return f"What hamgr knew about the acknowledged writes of {workload} is no longer recorded."
     return _DOUBTS.get(verdict, "No two pods of {} wrote to its disk together.").format(workload)

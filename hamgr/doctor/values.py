@@ -12,11 +12,12 @@ from hamgr.fencing.fencer.drivers import STOPPABLE
 from hamgr.kube import attachers
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.dns_pods import select_dns_pods
-from hamgr.kube.errors import Forbidden
+from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import LEASE, POD, PV, SERVICE, Obj, name_of
 from hamgr.kube.platform_pods import list_known_deployments
+from hamgr.kube.snapshots import derive_class_kind, find_snapshot_kind
 
 NEVER_SUGGESTED = "kube-system"
 """Whoever may create pods and read Secrets there controls the cluster."""
@@ -80,6 +81,7 @@ def suggest_values(kube: Kube, workloads: Sequence[Candidate], installed: Obj | 
             Value(each.key, present[each.key], "As installed.") if present.get(each.key) else each
             for each in (*_suggest_for_attacher(kube, drivers), _suggest_for_dns(kube), _suggest_power_fence(drivers))
         ),
+        *_suggest_snapshots(kube, is_installed=is_true(str(present.get("scheduleSnapshots", False)))),
         *_suggest_deployments(kube, (installed or {}).get("replaceDeployments") or ()),
     ]
 
@@ -120,6 +122,16 @@ def _suggest_for_dns(kube: Kube) -> Value:
         "kube-system, so that it can replace that pod after 10 s."
     )
     return Value("replaceDns", True, comment)
+
+
+def _suggest_snapshots(kube: Kube, *, is_installed: bool) -> Iterator[Value]:
+    try:
+        classes = kube.list(derive_class_kind(find_snapshot_kind(kube)).collection()).items
+    except Forbidden, NotFound:
+        classes = []
+    if classes or is_installed:
+        comment = "Lets hamgrd create and delete VolumeSnapshots in `namespaces`, for a schedule of snapshots."
+        yield Value("scheduleSnapshots", True, comment)
 
 
 def _suggest_deployments(kube: Kube, listed: Iterable[str]) -> Iterator[Value]:

@@ -118,11 +118,12 @@ def _sum_requests(spec: Obj) -> Counter[str]:
 
 def parse_amounts(quantities: Obj | None) -> Counter[str]:
     """Return each quantity in thousandths."""
-    return Counter({name: _parse_amount(str(text)) for name, text in (quantities or {}).items()})
+    return Counter({name: parse_amount(str(text)) for name, text in (quantities or {}).items()})
 
 
 @lru_cache(maxsize=1024)
-def _parse_amount(text: str) -> int:
+def parse_amount(text: str) -> int:
+    """Return the quantity in thousandths."""
 
     try:
         return int(parse_quantity(text) * 1000)  # type: ignore[no-untyped-call]

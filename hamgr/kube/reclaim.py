@@ -5,11 +5,14 @@ from contextlib import suppress
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, Obj, annotations_of, name_of, uid_of
+from hamgr.nesting import load_json
 
 ANNOTATION_RESTORE = "hamgr.io/restore"
-"""On a workload while `hamgr restore` replaces its claim. Only that command reads the value."""
+"""On a workload while `hamgr restore` replaces its claim. The value is that command's record."""
 ANNOTATION_RESTORED = "hamgr.io/restored"
-"""On a PersistentVolume that `hamgr restore` has put behind a claim."""
+"""On a PersistentVolume that `hamgr restore` has chosen for a claim. The value is the source, as in --from."""
+ANNOTATION_DATA_AS_OF = "hamgr.io/data-as-of"
+"""On such a volume: the time of its data when it was chosen."""
 
 _POLICY = "persistentVolumeReclaimPolicy"
 
@@ -17,6 +20,14 @@ _POLICY = "persistentVolumeReclaimPolicy"
 def is_being_restored(workload: Obj) -> bool:
     """The annotation is empty once the claim has its new disk."""
     return bool(annotations_of(workload).get(ANNOTATION_RESTORE))
+
+
+def name_restored_claim(workload: Obj) -> str:
+    """Return the claim whose restore is recorded on a workload, or ""."""
+    if is_being_restored(workload):
+        with suppress(ValueError, TypeError, KeyError):
+            return str(load_json(annotations_of(workload)[ANNOTATION_RESTORE])["claim"]["metadata"]["name"])
+    return ""
 
 
 def is_retained(pv: Obj) -> bool:

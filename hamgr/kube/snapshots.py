@@ -1,24 +1,53 @@
-"""VolumeSnapshots, and claims that are made of one: the objects, and what is read of them. Pure."""
+"""VolumeSnapshots, and claims that are made of one: the objects, and what is read of them."""
 
 from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
 lazy from kubernetes.utils.quantity import parse_quantity
 
+from hamgr.kube.errors import NotFound
+from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Kind, Obj, annotations_of, name_of, uid_of
 
 _GROUP = "snapshot.storage.k8s.io"
 VOLUME_SNAPSHOT = Kind("VolumeSnapshot", f"/apis/{_GROUP}/v1", "volumesnapshots")
+NO_SNAPSHOT_API = (
+    "this cluster serves no VolumeSnapshots as v1 or v1beta1. Enable your cloud's snapshot add-on, or follow your CSI "
+    "driver's manual"
+)
 _ANNOTATION_SOURCE = "hamgr.io/source-uid"
 """The UID of the claim that a snapshot was made of: its name may be another claim's later."""
 _LIKE_THE_SOURCE = ("accessModes", "storageClassName", "volumeMode", "volumeAttributesClassName")
 
 
+def find_snapshot_kind(kube: Kube) -> Kind:
+    """Return VolumeSnapshots as v1, unless the cluster serves only v1beta1, as TKE does. Raises KubeError.
+
+    The fields that hamgr uses are the same in both.
+    """
+    with suppress(NotFound):
+        served = {each["version"] for each in kube.get(f"/apis/{_GROUP}")["versions"]}
+        if "v1beta1" in served and "v1" not in served:
+            return replace(VOLUME_SNAPSHOT, base=f"/apis/{_GROUP}/v1beta1")
+    return VOLUME_SNAPSHOT
+
+
+def derive_class_kind(kind: Kind) -> Kind:
+    """Return VolumeSnapshotClasses, in the version of these VolumeSnapshots."""
+    return Kind("VolumeSnapshotClass", kind.base, "volumesnapshotclasses", namespaced=False)
+
+
+def create_snapshot(kube: Kube, kind: Kind, namespace: str, snapshot: Obj) -> Obj:
+    """kind: from `find_snapshot_kind`. Raises KubeError."""
+    return kube.post(kind.collection(namespace), snapshot | {"apiVersion": kind.base.removeprefix("/apis/")})
+
+
 def new_snapshot(name: str, labels: Mapping[str, str], snapshot_class: str, source: Mapping[str, Any]) -> Obj:
     """A VolumeSnapshot of the claim ``source``."""
     return {
-        "apiVersion": f"{_GROUP}/v1",
         "kind": VOLUME_SNAPSHOT.name,
         "metadata": {"name": name, "labels": dict(labels), "annotations": {_ANNOTATION_SOURCE: uid_of(source)}},
         "spec": {"volumeSnapshotClassName": snapshot_class, "source": {"persistentVolumeClaimName": name_of(source)}},

@@ -64,6 +64,7 @@ from hamgr.leader.status.report import Reporter
 from hamgr.nodes.node_set import list_watched_only
 from hamgr.protect.failover.diskless import SILENCE_S
 from hamgr.protect.protection import Protection
+from hamgr.protect.snapshots import known_schedules
 from hamgr.protect.upkeep.flush_orders import FlushOrders
 from hamgr.protect.upkeep.order_book import OrderBook
 from hamgr.protect.upkeep.resets import ResetOrders
@@ -196,6 +197,7 @@ class LeaderSession:
                 submit=background.inquiries.submit,
                 tell=background.kube_events.tell,
                 reached=StoredRecord(store, leadership, pod_dials.KEY),
+                schedules=StoredRecord(store, leadership, known_schedules.KEY),
             )
             background.chores += self._protection.chores
         self._disks: disk_watch.DiskWatch | None = None
@@ -527,6 +529,8 @@ class LeaderSession:
         if self._disks is not None:
             adopted = self._cluster.names.workloads
             self._disks.follow_adopted(adopted, self._resources.disks.list_used_claims() if adopted else {})
+            while self._disks.downtimes:
+                self._cluster_state.downtimes.add(self._disks.downtimes.popleft())
             if self._disks.take_change():
                 self._reporter.expedite()
         for chore in self._background.chores:

@@ -76,10 +76,12 @@ class Protection:
         submit: Submit,
         tell: Callable[[Note, Kind, Obj], None],
         reached: StoredRecord | None = None,
+        schedules: StoredRecord | None = None,
     ) -> None:
         """submit: runs a request to Kubernetes beside the control loop. tell: creates a Kubernetes Event.
 
         reached: where to keep the connections that worked. Without it, no pod is dialed.
+        schedules: where to keep which workloads have a schedule of snapshots.
         """
         catalog = permission.catalog
         self._settings = settings
@@ -129,7 +131,7 @@ class Protection:
             )
             self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
         self.chores.append(replacement)
-        self._snapshots = SnapshotKeeper(kube, catalog, now, wake)
+        self._snapshots = SnapshotKeeper(kube, catalog, schedules, now, wake)
         self.chores.append(self._snapshots)
 
         mover = DiskMover(kube, catalog.cache, clock)

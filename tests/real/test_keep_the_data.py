@@ -242,17 +242,6 @@ def test_each_interruption_is_finished_or_undone_although_the_manifest_is_applie
     cluster.await_whole(1)
 
 
-def test_an_undo_deletes_the_copy_that_no_server_has_used(cluster, monkeypatch):
-    cluster.kubectl("delete", "pvc", name_staging_claim("mariadb-data"), SHOP, "--ignore-not-found")
-    taken, old = cluster.ask("snapshot", DATABASE)["snapshot"]["name"], cluster.name_volume()
-    volumes = cluster.list_volumes()
-    assert interrupt_restore(cluster, monkeypatch, taken, 7)
-    (copy,) = cluster.list_volumes() - volumes
-    shown = " ".join(cluster.run_plugin("restore", DATABASE, f"--from=pv/{old}", "--yes").split())
-    assert (f"pv/{copy} was never used" in shown, "erase it" in shown, cluster.name_volume()) == (True, False, old)
-    cluster.until(lambda: copy not in cluster.list_volumes())
-
-
 def test_a_rollout_undo_neither_loses_a_restore_nor_brings_one_back(cluster, monkeypatch):
     def roll(*words):
         cluster.kubectl(*words, "deployment/mariadb", SHOP)
@@ -261,7 +250,7 @@ def test_a_rollout_undo_neither_loses_a_restore_nor_brings_one_back(cluster, mon
     rows = cluster.read_rows()
     roll("rollout", "restart")
     roll("rollout", "status")
-    assert interrupt_restore(cluster, monkeypatch, taken, 7)
+    assert interrupt_restore(cluster, monkeypatch, taken, 6)
     roll("rollout", "undo")
     assert cluster.restore(taken)["replaced"] == old
     roll("rollout", "undo")

@@ -133,3 +133,27 @@ metadata:
 spec:
   policyName: hamgrd-protect-only-patches
   validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hamgrd-protect-only-snapshots
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [snapshot.storage.k8s.io], apiVersions: ["*"], operations: [DELETE], resources: [volumesnapshots]}
+  matchConditions:
+    - name: by-hamgrd
+      expression: "request.userInfo.username == 'system:serviceaccount:hamgr-system:hamgrd'"
+  validations:
+    - expression: "oldObject.metadata.?labels[?'hamgr.io/snapshot'].orValue('') == 'scheduled'"
+      message: with protectOnly, hamgrd deletes only its scheduled snapshots
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hamgrd-protect-only-snapshots
+spec:
+  policyName: hamgrd-protect-only-snapshots
+  validationActions: [Deny]

@@ -2,7 +2,8 @@
 
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
 
 import click
 
@@ -14,30 +15,30 @@ from hamgr.cli.kubernetes import open_as_user, translate_errors
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import TEXT, print_result
 from hamgr.cli.param_types import Span
-from hamgr.cli.restore.checks import check_volume, check_workload
+from hamgr.cli.restore.checks import check_workload
 from hamgr.cli.restore.gitops import require_paused
-from hamgr.cli.restore.preparation import find_staging_claim, prepare_volume
-from hamgr.cli.restore.record import Record, copy_claim, invent_claim, name_staging_claim, read_record
-from hamgr.cli.restore.sources import (
-    KeptVolume,
-    describe_effect,
-    is_too_small,
-    list_sources,
-    read_source,
-    tabulate_sources,
+from hamgr.cli.restore.plan import choose_claim_model, plan_restore
+from hamgr.cli.restore.preparation import find_staging_claim, prepare_volume, require_staged
+from hamgr.cli.restore.record import Record, name_staging_claim, read_record
+from hamgr.cli.restore.reservation import release_others
+from hamgr.cli.restore.sources import KeptVolume, list_sources, name_source_claim, read_source, tabulate_sources
+from hamgr.cli.restore.swap import (
+    OvertakenError,
+    await_server,
+    begin_swap,
+    end_swap,
+    explain_unready_server,
+    swap_disk,
 )
-from hamgr.cli.restore.swap import await_server, begin_swap, end_swap, explain_unready_server, swap_disk
-from hamgr.cli.restore.undo import erase_unused_copy, is_unused_copy, reverse_restore
+from hamgr.cli.restore.wording import advise_resuming, describe_result, describe_resumption, spell_discard, spell_undo
 from hamgr.cli.screen import fitted, say
 from hamgr.cli.snapshots.command import check_source_name, workload_options
-from hamgr.cli.snapshots.new_disk import describe_volume, make_claim_spec, recall_claim_spec
-from hamgr.cli.snapshots.subject import Subject, read_subject, refusing
+from hamgr.cli.snapshots.subject import Subject, find_object, read_claim, read_workload, refusing, uses_claim
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of, uid_of
 from hamgr.kube.reclaim import ANNOTATION_RESTORE
 from hamgr.protect.snapshots.snapshot import SnapshotError
-
-_BOUND_BY_KUBERNETES = "pv.kubernetes.io/bound-by-controller"
+from hamgr.protect.workloads.workload import Workload
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,37 +91,67 @@ def restore(
     """
     options = _Options(source, timeout, yes, dry_run, gitops_paused, output)
     with open_as_user(target(ctx)) as kube, refusing(f"restore {workload}"):
-        subject = read_subject(kube, workload, namespace)
-        if record := read_record(subject.workload.obj):
-            return _resume(kube, subject, record, options)
+        found, claims = read_workload(kube, workload, namespace)
+        if record := read_record(found.obj):
+            return _take_over(kube, found, record, options)
         if not source:
-            return _list_choices(kube, subject, options)
+            return _list_choices(kube, [read_claim(kube, found, name) for name in claims], options)
+        subject = read_claim(kube, found, _choose_claim(kube, found, claims, source))
         if _has_volume(subject, source) or source == _find_unconfirmed_source(subject):
             return _confirm_earlier_run(kube, subject, options)
-        return _begin(kube, subject, options)
+        return _begin(kube, subject, None, options)
 
 
-def _list_choices(kube: Kube, subject: Subject, options: _Options) -> int:
+def _choose_claim(kube: Kube, workload: Workload, claims: list[str], source: str) -> str:
+    """Of several claims, the source names its own."""
+    origin = name_source_claim(kube, workload.namespace, source)
+    if uses_claim(workload, origin):
+        return origin
+    staged = [name for name in claims if name_staging_claim(name) == origin]
+    if len(staged or claims) > 1:
+        raise SnapshotError(f"{source} is of none of its claims. Name the one to restore: pvc/{', pvc/'.join(claims)}")
+    return (staged or claims)[0]
+
+
+def _list_choices(kube: Kube, subjects: list[Subject], options: _Options) -> int:
+    choices = []
+    for subject in subjects:
+        _report_leftovers(kube, subject, options)
+        sources = list_sources(kube, subject)
+        for each in sources:
+            as_of = text_of(each.taken_at) if each.taken_at else None
+            choices.append(
+                {"from": each.name, "as_of": as_of, "claim": subject.claim_name, "volume": each.volume or None}
+            )
+        if options.output != TEXT:
+            continue
+        if not sources:
+            click.echo(f"Claim {subject.claim_name} has no snapshot and no kept disk, so it has nothing to go back to.")
+            continue
+        title = f"Claim {subject.claim_name}:\n" if len(subjects) > 1 else ""
+        click.echo(f"{title}{tabulate_sources(subject, sources)}\n")
+    if options.output != TEXT:
+        return print_result(options.output, "", workload=subjects[0].id, choices=choices)
+    if choices:
+        click.echo(f"To go back to one: `hamgr restore {subjects[0].arguments} --from NAME`")
+    return Exit.OK
+
+
+def _report_leftovers(kube: Kube, subject: Subject, options: _Options) -> None:
+    if record := read_record(subject.workload.obj):
+        say(f"The restore from {record.source} was interrupted, and that disk is gone. Choose another source.")
+        return
     if source := _find_unconfirmed_source(subject):
         if why := explain_unready_server(kube, subject):
             say(f"The last restore has given {subject.id} the data of {source}, but its server is not ready: {why}.")
         elif not options.dry_run:
             end_swap(kube, subject)
             say(f"The last restore of {subject.id} has finished.")
-    sources = list_sources(kube, subject)
     if staged := find_staging_claim(kube, subject):
         say(
             f"An interrupted restore has changed nothing, and has left claim {name_of(staged)}. The next restore uses "
-            f"or deletes it. To delete it now: `{_spell_discard(subject)}`"
+            f"or deletes it. To delete it now: `{spell_discard(subject)}`"
         )
-    if options.output != TEXT:
-        choices = [{"from": each.name, "as_of": text_of(each.taken_at) if each.taken_at else None} for each in sources]
-        return print_result(options.output, "", workload=subject.id, choices=choices)
-    if sources:
-        click.echo(f"{tabulate_sources(sources)}\n\nTo go back to one: `hamgr restore {subject.arguments} --from NAME`")
-    else:
-        click.echo(f"Claim {subject.claim_name} has no snapshot and no kept disk, so there is nothing to go back to.")
-    return Exit.OK
 
 
 def _find_unconfirmed_source(subject: Subject) -> str:
@@ -137,8 +168,10 @@ def _has_volume(subject: Subject, source: str) -> bool:
 
 def _confirm_earlier_run(kube: Kube, subject: Subject, options: _Options) -> int:
     volume = name_of(subject.require_disk()[1])
-    if not options.dry_run and _find_unconfirmed_source(subject):
-        _await_start(kube, subject, options, f"`hamgr restore {subject.arguments}` lists the other disks")
+    if not options.dry_run:
+        release_others(kube, subject, volume)  # their restore's record may have gone with the workload
+        if _find_unconfirmed_source(subject):
+            _await_start(kube, subject, volume, options, f"`hamgr restore {subject.arguments}` lists the other disks")
     text = f"Claim {subject.claim_name} has {options.source} already, so {subject.id} is left as it is."
     if not _has_volume(subject, options.source):
         text = f"An interrupted restore has given {subject.id} the data of {options.source} already. "
@@ -154,138 +187,114 @@ def _confirm_earlier_run(kube: Kube, subject: Subject, options: _Options) -> int
     )
 
 
-def _begin(kube: Kube, subject: Subject, options: _Options) -> int:
+def _begin(kube: Kube, subject: Subject, earlier: Record | None, options: _Options) -> int:
+    """earlier: an interrupted restore, which this one replaces."""
     source = read_source(kube, subject, options.source)
     tools = require_paused(kube, subject, is_vouched=options.gitops_paused)
-    check_workload(kube, subject)
-    if isinstance(source, KeptVolume):
-        check_volume(kube, subject, source.obj)
-    else:
-        make_claim_spec(kube, subject, source)
-    say(*describe_effect(subject, source))
+    plan = plan_restore(kube, subject, source, earlier)
+    if earlier is not None:
+        say(f"The restore of {subject.id} from {earlier.source} was interrupted. This one takes its place.")
+    say(*plan.effects)
     if options.dry_run:
         return print_result(options.output, "Nothing was changed.", workload=subject.id, source=source.name)
     confirm(f"Restore {subject.id}?", options.yes)
 
-    try:
-        with refusing(f"restore {subject.id}"), translate_errors():
-            volume = prepare_volume(kube, subject, source, time.monotonic() + options.timeout_s)
-            subject = _check_again(kube, subject, options)
-    except (CommandError, KeyboardInterrupt) as error:
-        left = "" if isinstance(source, KeptVolume) else f", or give up with `{_spell_discard(subject)}`"
-        raise _add_advice(error, f"The server is untouched. Run this command again{left}") from None
-    if subject.claim is None:
-        spec = describe_volume(volume) if isinstance(source, KeptVolume) else recall_claim_spec(source)
-        claim = invent_claim(subject.claim_name, spec, subject.workload.obj)
-    else:
-        claim = copy_claim(subject.claim)
-    replaced = name_of(subject.volume) if subject.volume else ""
-    record = Record(source.name, name_of(volume), replaced, claim, subject.workload.replicas)
-    return _swap(kube, subject, record, options, [f"Resume {tool} now." for tool in tools])
+    give_up = "" if plan.staging_claim is None else f", or give up with `{spell_discard(subject)}`"
+    advice = f"This command has not stopped the server or changed its claim. Run it again{give_up}"
+    with _advising(subject, f"restore {subject.id}", advice):
+        volume = prepare_volume(kube, subject, source, plan.staging_claim, time.monotonic() + options.timeout_s)
+        subject = _check_again(kube, subject, options)
+        if not isinstance(source, KeptVolume):
+            require_staged(kube, subject, volume)
+    replaced = name_of(subject.volume) if subject.volume else earlier.replaced if earlier else ""
+    replicas = max(subject.workload.replicas, earlier.replicas if earlier else 0)
+    claim = choose_claim_model(subject, source, earlier)
+    record = Record(source.name, name_of(volume), "" if replaced == name_of(volume) else replaced, claim, replicas)
+    return _swap(kube, subject, record, options, tools)
 
 
 def _check_again(kube: Kube, before: Subject, options: _Options) -> Subject:
     """The question and the new disk may have taken long."""
-    subject = read_subject(kube, before.id, "")
-    volumes = [each.volume and uid_of(each.volume) for each in (before, subject)]
-    if subject.claim_name != before.claim_name or volumes[0] != volumes[1] or read_record(subject.workload.obj):
-        raise SnapshotError("its claim has changed since the question")
+    subject = read_claim(kube, read_workload(kube, before.id, "")[0], before.claim_name)
+    # A claim that was being deleted may be gone by now.
+    has_other_disk = subject.volume is not None and uid_of(subject.volume) != (before.volume and uid_of(before.volume))
+    if has_other_disk or not uses_claim(subject.workload, subject.claim_name):
+        raise OvertakenError("its claim has changed since the question")
+    if read_record(subject.workload.obj) != read_record(before.workload.obj):
+        raise OvertakenError("another restore of it has begun or ended since the question")
     require_paused(kube, subject, is_vouched=options.gitops_paused)
     check_workload(kube, subject)
-    return subject
+    return replace(subject, claim=subject.claim or before.claim, volume=subject.volume or before.volume)
 
 
-def _resume(kube: Kube, subject: Subject, record: Record, options: _Options) -> int:
-    undo = f"pv/{record.replaced}"
-    if record.claim["metadata"]["name"] != subject.claim_name:
+def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Options) -> int:
+    """Finish an interrupted restore, undo it, or replace it by one from another source."""
+    subject = read_claim(kube, workload, interrupted.claim_name)
+    if not uses_claim(workload, subject.claim_name):
+        reference = subject.id.partition("/")[2]
         raise SnapshotError(
-            f"its restore was interrupted, and it no longer uses claim {record.claim['metadata']['name']}"
+            f"its restore was interrupted, and it no longer uses claim {subject.claim_name}. To forget that restore, "
+            f"run `kubectl annotate {reference} -n {subject.namespace} {ANNOTATION_RESTORE}-`"
         )
-    is_undo = bool(record.replaced) and options.source == undo
-    if not is_undo and options.source not in ("", record.source):
-        raise SnapshotError(f"its restore from {record.source} was interrupted. {_advise_resuming(subject, record)}")
+    is_undo = bool(interrupted.replaced) and options.source == f"pv/{interrupted.replaced}"
+    record = interrupted.reverse() if is_undo else interrupted
+    volume = find_object(kube, PV, record.volume)
+    if options.source in ("", record.source) and volume is not None and not is_terminating(volume):
+        return _resume(kube, subject, interrupted, record, options)
+    options = replace(options, source=options.source or record.source)
+    if options.source == f"pv/{interrupted.volume}" and volume is None:
+        _list_choices(kube, [subject], options)
+        return Exit.UNAVAILABLE
+    origin = name_source_claim(kube, subject.namespace, options.source)
+    if origin != subject.claim_name and uses_claim(workload, origin):
+        raise SnapshotError(
+            f"the restore of its claim {subject.claim_name} was interrupted. {advise_resuming(subject, interrupted)}"
+        )
+    return _begin(kube, subject, interrupted, options)
+
+
+def _resume(kube: Kube, subject: Subject, interrupted: Record, record: Record, options: _Options) -> int:
+    """record: the interrupted one, or its reverse."""
     tools = require_paused(kube, subject, is_vouched=options.gitops_paused)
-    say(f"The restore of {subject.id} from {record.source} was interrupted.")
-    may_erase = is_undo and is_unused_copy(kube, subject, record)
-    if is_undo:
-        fate = "is an unused copy of the snapshot, and is deleted" if may_erase else "is kept"
-        say(f"Claim {subject.claim_name} gets {undo} back. pv/{record.volume} {fate}.")
-    elif record.replaced and not record.erases_replaced:
-        say(f"Later writes are left behind on {undo}. To return to that disk instead, add `--from {undo}`")
+    say(*describe_resumption(subject, interrupted, record))
     if options.dry_run:
         return print_result(options.output, "Nothing was changed.", workload=subject.id, source=record.source)
-    confirm("Undo it?" if is_undo else "Finish it?", options.yes)
-    if is_undo:
-        record = reverse_restore(kube, subject, record, may_erase=may_erase)
-    return _swap(kube, subject, record, options, [f"Resume {tool} now." for tool in tools])
+    confirm("Finish it?" if record == interrupted else "Undo it?", options.yes)
+    return _swap(kube, subject, record, options, tools)
 
 
-def _swap(kube: Kube, subject: Subject, record: Record, options: _Options, last_lines: list[str]) -> int:
+def _swap(kube: Kube, subject: Subject, record: Record, options: _Options, paused_tools: list[str]) -> int:
+    advice = f"The server may be stopped, and no disk is lost. {advise_resuming(subject, record)}"
+    with _advising(subject, f"finish the restore of {subject.id}", advice):
+        begin_swap(kube, subject, record)
+        swap_disk(kube, subject, record, time.monotonic() + options.timeout_s)
+    undo = f"If the server does not get ready, go back with `{spell_undo(subject, record)}`"
+    undo = undo if record.replaced and record.replicas and not record.is_undo else ""
+    say(f"Claim {subject.claim_name} has {record.source} now. {undo}".strip())
+    _await_start(kube, subject, record.volume, options, undo)
+    lines = [*describe_result(kube, subject, record), *(f"Resume {tool} now." for tool in paused_tools)]
+    document = {"source": record.source, "volume": record.volume, "replaced": record.replaced or None}
+    return print_result(options.output, fitted(*lines), workload=subject.id, **document)
+
+
+def _await_start(kube: Kube, subject: Subject, volume: str, options: _Options, advice: str) -> None:
+    advice = f"The disk is in place, and Kubernetes starts the server. {advice}".strip()
+    with _advising(subject, f"confirm that {subject.id} has started", advice):
+        await_server(kube, subject, volume, time.monotonic() + options.timeout_s)
+        end_swap(kube, subject)
+
+
+@contextmanager
+def _advising(subject: Subject, action: str, advice: str) -> Iterator[None]:
+    """Add the advice to each failure, and to Ctrl-C. action: completes "cannot"."""
     try:
-        with refusing(f"finish the restore of {subject.id}"), translate_errors():
-            begin_swap(kube, subject, record)
-            swap_disk(kube, subject, record, time.monotonic() + options.timeout_s)
-            erase_unused_copy(kube, record)
-    except (CommandError, KeyboardInterrupt) as error:
-        advice = f"The server may be stopped, and no disk is lost. {_advise_resuming(subject, record)}"
-        raise _add_advice(error, advice) from None
-    say(f"Claim {subject.claim_name} has {record.source} now.")
-    undo = f"To undo this: `{_spell_undo(subject, record)}`" if record.replaced and not record.is_undo else ""
-    _await_start(kube, subject, options, undo)
-    lines = [*_describe_result(kube, subject, record), undo, *last_lines]
-    kept = None if record.erases_replaced else record.replaced or None
-    document = {"source": record.source, "volume": record.volume, "replaced": kept}
-    return print_result(options.output, fitted(*filter(None, lines)), workload=subject.id, **document)
-
-
-def _await_start(kube: Kube, subject: Subject, options: _Options, advice: str) -> None:
-    try:
-        with refusing(f"confirm that {subject.id} has started"), translate_errors():
-            await_server(kube, subject, time.monotonic() + options.timeout_s)
-            end_swap(kube, subject)
-    except (CommandError, KeyboardInterrupt) as error:
-        raise _add_advice(error, f"The disk is in place, and Kubernetes starts the server. {advice}".strip()) from None
-
-
-def _describe_result(kube: Kube, subject: Subject, record: Record) -> Iterator[str]:
-    if kube.get(subject.path)["spec"].get("replicas", 1):
-        yield f"{subject.id} is ready, on the data of {record.source}."
-    else:
-        start = f"kubectl scale {subject.arguments} --replicas=1"
-        yield f"{subject.id} has the data of {record.source}, and is stopped. To start it: `{start}`"
-    metadata, spec = record.claim["metadata"], record.claim["spec"]
-    size, volume = spec["resources"]["requests"]["storage"], kube.get(PV.path(record.volume))
-    if not record.replaced and "managedFields" not in metadata:
-        yield f"The claim was gone, so it is new and asks for {size}. Your manifest must not ask for less."
-    elif is_too_small(volume, record.claim):
-        capacity = volume["spec"]["capacity"]["storage"]
-        yield f"The disk has {capacity} and the claim asks for {size}: it grows if its StorageClass allows."
-    if record.is_undo:
-        fate = "was never used, and is being deleted" if record.erases_replaced else "is kept"
-        yield f"The interrupted restore is undone. Its disk pv/{record.replaced} {fate}."
-        return
-    if spec.get("volumeName") and _BOUND_BY_KUBERNETES not in metadata["annotations"]:
-        yield f"If your manifest sets the claim's volumeName, change it to {record.volume}."
-    if record.replaced:
-        delete = f"""kubectl patch pv {record.replaced} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Delete"}}}}'"""
-        yield f"The replaced disk is kept, and costs money. Once you have checked the data, erase it with `{delete}`"
-
-
-def _spell_undo(subject: Subject, record: Record) -> str:
-    return f"hamgr restore {subject.arguments} --from pv/{record.replaced}"
-
-
-def _spell_discard(subject: Subject) -> str:
-    return f"kubectl delete pvc {name_staging_claim(subject.claim_name)} -n {subject.namespace} --ignore-not-found"
-
-
-def _advise_resuming(subject: Subject, record: Record) -> str:
-    finish = f"Finish it with `hamgr restore {subject.arguments} --from {record.source}`"
-    can_undo = record.replaced and not record.erases_replaced
-    return f"{finish}, or undo it with `{_spell_undo(subject, record)}`" if can_undo else finish
-
-
-def _add_advice(error: BaseException, advice: str) -> CommandError:
-    if isinstance(error, CommandError):
-        return CommandError(f"{error}. {advice}", error.code)
-    return CommandError(f"interrupted. {advice}", Exit.INTERRUPTED)
+        with refusing(action), translate_errors():
+            try:
+                yield
+            except OvertakenError:
+                advice = f"`hamgr restore {subject.arguments}` shows what is left to do"
+                raise
+    except CommandError as error:
+        raise CommandError(f"{error}. {advice}", error.code) from None
+    except KeyboardInterrupt:
+        raise CommandError(f"interrupted. {advice}", Exit.INTERRUPTED) from None

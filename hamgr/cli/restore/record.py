@@ -1,9 +1,10 @@
 """What a restore writes on its workload before it stops the server, so that any later run can finish it. Pure."""
 
 import json
-from dataclasses import asdict, dataclass
+from contextlib import suppress
+from dataclasses import asdict, dataclass, replace
 
-from hamgr.kube.objects import Obj, annotations_of, fingerprint, labels_of
+from hamgr.kube.objects import Obj, annotations_of, fingerprint, labels_of, name_of
 from hamgr.kube.reclaim import ANNOTATION_RESTORE
 from hamgr.nesting import load_json
 from hamgr.protect.snapshots.snapshot import SnapshotError
@@ -13,6 +14,7 @@ SWAPPED = ""
 
 Until the server is ready, the claim has the same annotation, with the name of the restore's source.
 """
+STAGING_PREFIX = "hamgr-restore-"
 
 _OF_THE_OLD_BINDING = ("pv.kubernetes.io/bind-completed", "volume.kubernetes.io/selected-node", ANNOTATION_RESTORE)
 _HELM_LABEL, _HELM_ANNOTATIONS = "app.kubernetes.io/managed-by", "meta.helm.sh/"
@@ -23,7 +25,7 @@ class Record:
     """source: as given in --from. volume: the PersistentVolume that the claim is to get.
 
     replaced: the one that it had, or "". claim: its metadata and spec. replicas: the workload's, before the restore.
-    is_undo: it undoes an interrupted restore. erases_replaced: that one had prepared a disk which no server has used.
+    is_undo: it undoes an interrupted restore.
     """
 
     source: str
@@ -32,28 +34,48 @@ class Record:
     claim: Obj
     replicas: int
     is_undo: bool = False
-    erases_replaced: bool = False
+
+    @property
+    def claim_name(self) -> str:
+        return name_of(self.claim)
 
     def to_text(self) -> str:
         return json.dumps(asdict(self), separators=(",", ":"))
+
+    def reverse(self) -> Record:
+        """Return the record of the restore that undoes this one."""
+        return replace(
+            self, source=f"pv/{self.replaced}", volume=self.replaced, replaced=self.volume, is_undo=not self.is_undo
+        )
 
 
 def read_record(workload: Obj) -> Record | None:
     """Raises SnapshotError."""
     if not (text := annotations_of(workload).get(ANNOTATION_RESTORE)):
         return None
-    try:
-        return Record(**load_json(text))
-    except ValueError, TypeError:
-        raise SnapshotError(
-            f"its annotation {ANNOTATION_RESTORE} is damaged. Check which volume its claim has, then remove the "
-            "annotation and scale it up"
-        ) from None
+    with suppress(ValueError):
+        match load_json(text):
+            case {
+                "source": str(source),
+                "volume": str(volume),
+                "replaced": str(replaced),
+                "claim": {
+                    "metadata": {"name": str()},
+                    "spec": {"resources": {"requests": {"storage": str()}}},
+                } as claim,
+                "replicas": int(replicas),
+                **more,
+            }:
+                return Record(source, volume, replaced, dict(claim), replicas, bool(more.get("is_undo")))
+    raise SnapshotError(
+        f"its annotation {ANNOTATION_RESTORE} is damaged. Check which volume its claim has, then remove the "
+        "annotation and scale it up"
+    )
 
 
 def name_staging_claim(claim: str) -> str:
     """Return the name of the claim for which the driver creates the new disk. A later run finds it by this name."""
-    return f"hamgr-restore-{fingerprint(claim)[:8]}"
+    return f"{STAGING_PREFIX}{fingerprint(claim)[:8]}"
 
 
 def copy_claim(claim: Obj) -> Obj:
@@ -62,6 +84,12 @@ def copy_claim(claim: Obj) -> Obj:
     annotations = {key: value for key, value in annotations_of(claim).items() if key not in _OF_THE_OLD_BINDING}
     kept = {key: metadata[key] for key in ("name", "labels", "ownerReferences", "managedFields") if key in metadata}
     return {"metadata": kept | {"annotations": annotations}, "spec": claim["spec"]}
+
+
+def make_claim(kept: Obj, volume: str) -> Obj:
+    """Return the claim to create. kept: from `copy_claim` or `invent_claim`."""
+    metadata = {key: value for key, value in kept["metadata"].items() if key != "managedFields"}
+    return {"metadata": metadata, "spec": kept["spec"] | {"volumeName": volume}}
 
 
 def invent_claim(name: str, spec: Obj, workload: Obj) -> Obj:

@@ -1,23 +1,29 @@
 """Chooses the next step of the swap from what the cluster shows now. Pure.
 
 No step depends on an earlier run's memory, so a restore can be interrupted anywhere, and a `kubectl apply` in between
-only costs some steps again.
+only costs some steps again. The claim is deleted before the server is stopped: Kubernetes then starts no pod on it,
+whatever raises `replicas`, and keeps it until the last pod has ended.
 """
 
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from hamgr.kube.objects import Obj, is_terminating, name_of
+from hamgr.cli.restore.reservation import is_reserved
+from hamgr.kube.objects import Obj, annotations_of, is_terminating, name_of, uid_of
 from hamgr.kube.pods import has_ended
+from hamgr.kube.reclaim import ANNOTATION_RESTORED
 from hamgr.kube.volumes import is_bound_to, name_bound_volume
+
+SNAPSHOT_SOURCE = "snapshot.storage.kubernetes.io/pvc-as-source-protection"
 
 
 class Step(Enum):
-    STOP_SERVER = auto()
     DELETE_STAGING_CLAIM = auto()
+    DELETE_UNREADY_SNAPSHOTS = auto()
     RESERVE_VOLUME = auto()
-    DELETE_ENDED_PODS = auto()
     DELETE_CLAIM = auto()
+    STOP_SERVER = auto()
+    DELETE_ENDED_PODS = auto()
     CREATE_CLAIM = auto()
     START_SERVER = auto()
 
@@ -26,7 +32,8 @@ class Step(Enum):
 class Reading:
     """volume: the one that the claim is to get. users: the pods that name the claim. own_pods: the workload's of those.
 
-    is_observed: the workload's controller has seen its present spec.
+    is_observed: the workload's controller has seen its present spec. staging_claim: None if it is another run's.
+    has_unready_snapshots: scheduled ones, for which Kubernetes would keep the claim.
     """
 
     namespace: str
@@ -38,65 +45,84 @@ class Reading:
     volume: Obj
     users: tuple[Obj, ...] = ()
     own_pods: tuple[Obj, ...] = ()
+    has_unready_snapshots: bool = False
 
     @property
     def is_reserved(self) -> bool:
-        """Whether Kubernetes gives the volume to the next claim of that name, and to no other."""
+        """Whether Kubernetes gives the volume to the next claim of that name, and the leader will accept that."""
+        is_chosen = ANNOTATION_RESTORED in annotations_of(self.volume)
+        return is_chosen and is_reserved(self.volume, self.namespace, self.claim_name)
+
+    @property
+    def has_volume(self) -> bool:
         reference = self.volume["spec"].get("claimRef") or {}
-        is_named = (reference.get("namespace"), reference.get("name")) == (self.namespace, self.claim_name)
-        return is_named and not reference.get("uid")
+        return self.claim is not None and reference.get("uid") == uid_of(self.claim)
 
     @property
     def is_binding(self) -> bool:
-        """Whether the present claim has the volume, or is about to get it."""
+        """Whether the present claim stays, and has the volume or is about to get it."""
         if self.claim is None or is_terminating(self.claim):
             return False
-        reference = self.volume["spec"].get("claimRef") or {}
-        return reference.get("uid") == self.claim["metadata"]["uid"] or self.wants_volume
+        return self.has_volume or (self.claim["spec"].get("volumeName") == name_of(self.volume) and self.is_reserved)
 
-    @property
-    def wants_volume(self) -> bool:
-        claim = self.claim
-        return claim is not None and claim["spec"].get("volumeName") == name_of(self.volume) and self.is_reserved
+
+def is_snapshot_source(claim: Obj | None) -> bool:
+    """Return whether Kubernetes would keep the claim for a snapshot that is not ready."""
+    return claim is not None and SNAPSHOT_SOURCE in claim["metadata"].get("finalizers", ())
 
 
 def choose_step(reading: Reading) -> Step | str:
     """Return the next step, or what it waits for."""
-    claim, name = reading.claim, reading.claim_name
-    if reading.is_binding:
-        assert claim is not None
-        is_bound = name_bound_volume(claim) == name_of(reading.volume) and is_bound_to(reading.volume, claim)
-        return Step.START_SERVER if is_bound else f"Kubernetes is binding claim {name}"
-    if reading.replicas:
-        return Step.STOP_SERVER
-    if reading.staging_claim is not None:
-        is_going = is_terminating(reading.staging_claim)
+    if (staged := reading.staging_claim) is not None:
         return (
-            f"Kubernetes is deleting claim {name_of(reading.staging_claim)}" if is_going else Step.DELETE_STAGING_CLAIM
+            f"Kubernetes is deleting claim {name_of(staged)}" if is_terminating(staged) else Step.DELETE_STAGING_CLAIM
         )
-    if claim is not None and is_terminating(claim) and is_bound_to(reading.volume, claim):
-        return _await_deletion(reading, claim)  # an undo: the old claim must go before its volume can be reserved
+    if reading.is_binding:
+        return _await_binding(reading)
+    if reading.has_unready_snapshots:
+        return Step.DELETE_UNREADY_SNAPSHOTS
     # The reservation comes before the deletion: a claim that somebody applies in between then gets this disk too.
-    if not reading.is_reserved:
+    # In an undo, the old claim must go before its volume can be reserved.
+    if not reading.is_reserved and not reading.has_volume:
         return Step.RESERVE_VOLUME
-    if claim is not None:
-        return _await_deletion(reading, claim)
-    return _await_pods(reading) or Step.CREATE_CLAIM
+    if reading.claim is None:
+        return _await_pods(reading) or Step.CREATE_CLAIM
+    return _await_deletion(reading, reading.claim)
+
+
+def _await_binding(reading: Reading) -> Step | str:
+    claim = reading.claim
+    assert claim is not None
+    if name_bound_volume(claim) != name_of(reading.volume) or not is_bound_to(reading.volume, claim):
+        return f"Kubernetes is binding claim {reading.claim_name}"
+    if reading.replicas:
+        return Step.START_SERVER
+    # The owner may have scaled it down, or release 0.9, which did so before it deleted the claim.
+    if stopping := [pod for pod in reading.own_pods if not has_ended(pod)]:
+        return f"pod {name_of(stopping[0])} is stopping"
+    return _await_controller(reading) or Step.START_SERVER
 
 
 def _await_deletion(reading: Reading, claim: Obj) -> Step | str:
-    if step := _await_pods(reading):
-        return step
+    if is_snapshot_source(claim):
+        return f"Kubernetes keeps claim {reading.claim_name} while a snapshot of it is not ready"
     if not is_terminating(claim):
         return Step.DELETE_CLAIM
-    return f"claim {reading.claim_name} still has the finalizer {', '.join(claim['metadata'].get('finalizers', ()))}"
+    finalizers = ", ".join(claim["metadata"].get("finalizers", ()))
+    return _await_pods(reading) or f"claim {reading.claim_name} still has the finalizer {finalizers}"
 
 
 def _await_pods(reading: Reading) -> Step | str:
     """No pod is deleted by force, so the old server has ended before another can start."""
+    if reading.replicas:
+        return Step.STOP_SERVER
     if any(has_ended(pod) and not is_terminating(pod) for pod in reading.own_pods):  # such as an evicted one
         return Step.DELETE_ENDED_PODS
     if reading.users:
         pod = reading.users[0]
         return f"pod {name_of(pod)} {'is stopping' if pod in reading.own_pods else 'has the claim: delete it'}"
+    return _await_controller(reading)
+
+
+def _await_controller(reading: Reading) -> str:
     return "" if reading.is_observed else "its controller has not stopped the server yet"

@@ -1,6 +1,7 @@
 """The command line of `hamgr snapshot`."""
 
 import re
+import time
 from collections.abc import Callable
 from contextlib import closing
 from typing import Any
@@ -8,25 +9,28 @@ from typing import Any
 import click
 
 from hamgr.api.exits import Exit
+from hamgr.api.incident import text_of
 from hamgr.api.spans import span
 from hamgr.cli.absence import open_running_store
 from hamgr.cli.connection import Target, open_store, target
-from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.output import TEXT, output_option, print_result
 from hamgr.cli.param_types import Span
 from hamgr.cli.scratch import SNAPSHOT_TEST, clean_scratches, find_scratches
 from hamgr.cli.screen import fitted, say
 from hamgr.cli.snapshots.listing import describe_snapshot, tabulate_snapshots
+from hamgr.cli.snapshots.obstacles import explain_lasting_obstacle
 from hamgr.cli.snapshots.scheduling import await_leader, find_protected, list_holders, write_annotations
-from hamgr.cli.snapshots.subject import Subject, list_snapshots, read_subject, refusing
+from hamgr.cli.snapshots.subject import Subject, list_snapshots, read_claim, read_subject, read_workload, refusing
 from hamgr.cli.snapshots.taking import list_limits, read_class, take_snapshot
-from hamgr.cli.snapshots.testing import CopyFailedError, choose_snapshot, try_snapshot
+from hamgr.cli.snapshots.testing import choose_snapshot, try_snapshot
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import annotations_of, name_of
+from hamgr.kube.objects import annotations_of, labels_of, name_of
+from hamgr.kube.workloads import LABEL_PROTECT
 from hamgr.protect.snapshots.schedule import (
     ANNOTATION_CLASS,
+    ANNOTATION_ENDED,
     ANNOTATION_EVERY,
     ANNOTATION_KEEP,
     DEFAULT_KEEP,
@@ -123,26 +127,34 @@ def take(
         raise click.UsageError("--keep needs an interval in --every: hamgr deletes only scheduled snapshots", ctx)
     where = target(ctx) or Target()
     with open_as_user(where) as kube, refusing(f"take snapshots of {workload}"):
-        subject = read_subject(kube, workload, namespace)
         if every == _OFF:
-            return _end_schedule(kube, subject, output)
+            return _end_schedule(kube, _read_subjects(kube, workload, namespace), output)
+        subject = read_subject(kube, workload, namespace)
         chosen = (annotations_of(each.obj).get(ANNOTATION_CLASS, "") for each in list_holders(subject))
         snapshot_class = read_class(kube, subject, wanted_class or max(chosen))
         limits = list(list_limits(subject, snapshot_class))
+        if obstacle := explain_lasting_obstacle(kube, subject, snapshot_class["driver"]):
+            say(f"Warning: a restore could not go back to a snapshot: {obstacle}.")
         if every:
             given = {ANNOTATION_EVERY: every, ANNOTATION_KEEP: str(keep or ""), ANNOTATION_CLASS: wanted_class}
             return _begin_schedule(kube, where, subject, {k: v for k, v in given.items() if v}, limits, output)
         taken = take_snapshot(kube, subject, snapshot_class, timeout)
     lines = [f"Snapshot {taken.name} of {subject.id} is ready, and stays until you delete it.", *limits]
-    lines.append(f"To go back to it: `hamgr restore {subject.arguments} --from {taken.name}`")
+    if not obstacle:
+        lines.append(f"To go back to it: `hamgr restore {subject.arguments} --from {taken.name}`")
     return print_result(output, fitted(*lines), workload=subject.id, snapshot=describe_snapshot(taken))
+
+
+def _read_subjects(kube: Kube, reference: str, namespace: str) -> list[Subject]:
+    workload, claims = read_workload(kube, reference, namespace)
+    return [read_claim(kube, workload, name) for name in claims]
 
 
 def _begin_schedule(
     kube: Kube, where: Target, subject: Subject, given: dict[str, str], limits: list[str], output: str
 ) -> int:
     holder = find_protected(subject)
-    schedule = read_schedule({**annotations_of(holder.obj), **given})
+    schedule = read_schedule({**annotations_of(holder.obj), **given}, list_snapshots(kube, subject))
     annotations = given | {ANNOTATION_KEEP: str(schedule.keep)}
     with closing(open_running_store(where, open_store)) as store:
         write_annotations(kube, holder, annotations)
@@ -156,10 +168,13 @@ def _begin_schedule(
     return print_result(output, fitted(*lines), workload=holder.id, annotations=annotations)
 
 
-def _end_schedule(kube: Kube, subject: Subject, output: str) -> int:
-    holders = [each for each in list_holders(subject) if ANNOTATION_EVERY in annotations_of(each.obj)]
-    for holder in holders:
-        write_annotations(kube, holder, dict.fromkeys((ANNOTATION_EVERY, ANNOTATION_KEEP)))
+def _end_schedule(kube: Kube, subjects: list[Subject], output: str) -> int:
+    subject, found = subjects[0], {each.id: each for subject in subjects for each in list_holders(subject)}
+    holders = [each for each in found.values() if ANNOTATION_EVERY in annotations_of(each.obj)]
+    # The leader warns of a schedule that has vanished until it sees a new mark.
+    for holder in found.values():
+        if holder in holders or labels_of(holder.obj).get(LABEL_PROTECT) == "true":
+            write_annotations(kube, holder, {ANNOTATION_EVERY: None, ANNOTATION_ENDED: text_of(time.time())})
     text = f"{subject.id} has no schedule of snapshots"
     if holders:
         text += " any more, and its snapshots stay. If Helm or Git sets the annotations, remove them there too"
@@ -173,12 +188,13 @@ def _end_schedule(kube: Kube, subject: Subject, output: str) -> int:
 def list_(ctx: click.Context, /, *, workload: str, namespace: str, output: str) -> int:
     """List the snapshots of a workload's claim, newest first."""
     with open_as_user(target(ctx)) as kube, refusing(f"list the snapshots of {workload}"):
-        subject = read_subject(kube, workload, namespace)
-        snapshots = list_snapshots(kube, subject)
+        subjects = _read_subjects(kube, workload, namespace)
+        snapshots = [each for subject in subjects for each in list_snapshots(kube, subject)]
+    subject = subjects[0]
     if output != TEXT:
         return print_result(output, "", workload=subject.id, snapshots=list(map(describe_snapshot, snapshots)))
     if snapshots:
-        click.echo(tabulate_snapshots(snapshots, name_of(subject.volume) if subject.volume else ""))
+        click.echo(tabulate_snapshots(snapshots, [name_of(each.volume) for each in subjects if each.volume]))
     else:
         click.echo(f"{subject.id} has no snapshot. To take one: `hamgr snapshot {subject.arguments}`")
     return Exit.OK
@@ -221,9 +237,6 @@ def test(
         chosen = choose_snapshot(kube, subject, source)
         if others := find_scratches(kube, SNAPSHOT_TEST):
             say(f"Note: {others[0].name} is another test's. If that was killed, run `{SNAPSHOT_TEST.clean_command}`.")
-        try:
-            seconds = try_snapshot(kube, subject, chosen, timeout, yes=yes)
-        except CopyFailedError as error:
-            raise CommandError(f"the test of snapshot {chosen.name} has failed: {error}") from None
+        seconds = try_snapshot(kube, subject, chosen, timeout, yes=yes)
     text = f"Snapshot {chosen.name} is tested: the server answered {seconds} s after the restore began."
     return print_result(output, fitted(text), workload=subject.id, snapshot=chosen.name, test_s=seconds)

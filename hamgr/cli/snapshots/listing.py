@@ -1,5 +1,6 @@
 """Snapshots in a table and in a document."""
 
+import time
 from collections.abc import Sequence
 
 from hamgr.api.incident import text_of
@@ -16,25 +17,24 @@ def describe_snapshot(snapshot: Snapshot) -> dict[str, object]:
         "claim": snapshot.claim,
         "volume": snapshot.volume,
         "taken": text_of(snapshot.taken_at),
-        "state": snapshot.state,
+        "state": snapshot.name_state(time.time()),
         "error": snapshot.error,
         "origin": snapshot.origin or "other",
         "tested": snapshot.tested or None,
-        "test_s": int(snapshot.test_seconds) if snapshot.test_seconds.isdecimal() else None,
-        "test_failed": snapshot.test_failed or None,
+        "test_s": snapshot.test_seconds,
     }
 
 
-def tabulate_snapshots(snapshots: Sequence[Snapshot], volume: str) -> str:
-    """volume: the one that is behind the claim now."""
-    lines = [table((_make_row(each, volume) for each in snapshots), _TITLES)]
-    lines += (f"{each.name}: {each.error}." for each in snapshots if each.error)
+def tabulate_snapshots(snapshots: Sequence[Snapshot], volumes: Sequence[str]) -> str:
+    """volumes: those that are behind the claims now."""
+    lines = [table((_make_row(each, volumes) for each in snapshots), _TITLES)]
+    lines += (f"{each.name}: {each.explain_wait()}." for each in snapshots if not each.is_ready)
     return "\n".join(lines)
 
 
-def _make_row(snapshot: Snapshot, volume: str) -> Sequence[str]:
-    state = snapshot.state + (", of an earlier disk" if snapshot.volume not in ("", volume) else "")
-    tested = f"{snapshot.tested[:10]}, {snapshot.test_seconds} s" if snapshot.tested else "-"
-    if snapshot.test_failed:
-        tested = f"{snapshot.test_failed[:10]}, failed"
+def _make_row(snapshot: Snapshot, volumes: Sequence[str]) -> Sequence[str]:
+    state = snapshot.name_state(time.time()) + (", of an earlier disk" if snapshot.volume not in ("", *volumes) else "")
+    tested = snapshot.tested[:10] or "-"
+    if snapshot.tested and snapshot.test_seconds is not None:
+        tested += f", {snapshot.test_seconds} s"
     return snapshot.name, name_moment(text_of(snapshot.taken_at)), state, snapshot.origin or "other tool", tested

@@ -3,43 +3,55 @@
 from contextlib import suppress
 
 from hamgr.cli.scratch import explain_unused_volume
-from hamgr.cli.snapshots.subject import WITHOUT_SERVER, Subject, find_object
+from hamgr.cli.snapshots.subject import WITHOUT_SERVER, Subject, find_object, find_snapshot
+from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import EVENT, PV, STORAGE_CLASS, Obj, annotations_of, namespace_of, uid_of
-from hamgr.kube.snapshots import VOLUME_SNAPSHOT, new_claim
+from hamgr.kube.objects import EVENT, PV, STORAGE_CLASS, Obj, annotations_of, name_of, namespace_of, uid_of
+from hamgr.kube.snapshots import class_of, derive_class_kind, new_claim
 from hamgr.nesting import load_json
 from hamgr.protect.snapshots.snapshot import ANNOTATION_CLAIM, Snapshot, SnapshotError
+
+_DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 
 
 def read_ready_snapshot(kube: Kube, subject: Subject, name: str) -> Snapshot:
     """Raises SnapshotError, KubeError."""
-    if (found := find_object(kube, VOLUME_SNAPSHOT, name, subject.namespace)) is None:
+    if (snapshot := find_snapshot(kube, name, subject.namespace)) is None:
         if find_object(kube, PV, name) is not None:
             raise SnapshotError(f"{name} is a PersistentVolume, and no snapshot. `restore` takes it as pv/{name}")
         listing = f"hamgr snapshot list {subject.arguments}"
         raise SnapshotError(f"namespace {subject.namespace} has no VolumeSnapshot {name}. `{listing}` shows the others")
-    if not (snapshot := Snapshot(found)).is_ready:
+    if not snapshot.is_ready:
         raise SnapshotError(f"snapshot {name} is not ready: {snapshot.explain_wait()}")
     return snapshot
 
 
-def make_claim_spec(kube: Kube, subject: Subject, snapshot: Snapshot) -> Obj:
-    """Return the spec of a claim like the workload's, with the snapshot's data. Raises SnapshotError, KubeError."""
-    model = subject.claim or {"spec": recall_claim_spec(snapshot)}
+def make_claim_spec(kube: Kube, snapshot: Snapshot, model: Obj) -> Obj:
+    """Return the spec of a claim like the model, with the snapshot's data. Raises SnapshotError, KubeError."""
     spec: Obj = new_claim("", {}, snapshot.obj, model)["spec"]
-    storage_class = spec.get("storageClassName")
-    if not storage_class or find_object(kube, STORAGE_CLASS, storage_class) is None:
-        raise SnapshotError(f"claim {subject.claim_name} has no StorageClass that could create another disk")
-    if why := explain_unused_volume(kube, storage_class):
+    snapshot_class = None
+    with suppress(Forbidden):
+        snapshot_class = find_object(kube, derive_class_kind(snapshot.kind), class_of(snapshot.obj) or "-")
+    driver = snapshot_class["driver"] if snapshot_class else ""
+    return spec | {"storageClassName": choose_storage_class(kube, spec.get("storageClassName") or "", driver)}
+
+
+def choose_storage_class(kube: Kube, own: str, driver: str) -> str:
+    """Return a class that can create a disk from a snapshot. Raises SnapshotError, KubeError.
+
+    own: the claim's, which a disk from before the cluster lacks. driver: the snapshot's, or "" if that is unknown.
+    """
+    classes = kube.list(STORAGE_CLASS.collection()).items
+    fitting = [each for each in classes if each["provisioner"] == driver or (not driver and name_of(each) == own)]
+    if not fitting:
+        named = f"the driver {driver}" if driver else "the snapshot's driver"
+        raise SnapshotError(f"no StorageClass could create a disk from a snapshot. Create one for {named}")
+    chosen = name_of(
+        min(fitting, key=lambda each: (name_of(each) != own, annotations_of(each).get(_DEFAULT_CLASS) != "true"))
+    )
+    if why := explain_unused_volume(kube, chosen):
         raise SnapshotError(f"{why}. Delete that volume, or reserve it with a claimRef")
-    return spec
-
-
-def describe_volume(pv: Obj) -> Obj:
-    """Return the spec of a claim that fits this PersistentVolume."""
-    spec = {key: pv["spec"][key] for key in ("accessModes", "volumeMode") if key in pv["spec"]}
-    size = {"requests": {"storage": pv["spec"]["capacity"]["storage"]}}
-    return spec | {"storageClassName": pv["spec"].get("storageClassName", ""), "resources": size}
+    return chosen
 
 
 def recall_claim_spec(snapshot: Snapshot) -> Obj:

@@ -18,6 +18,7 @@ from hamgr.protect.workloads.workload import Workload
 from hamgr.store.store import Store
 
 _NOTICE_S = 60.0
+_NEXT_LOOK_S = 20.0  # an earlier failure may be from before its cause was fixed
 _LOOK_S = 0.3
 
 
@@ -43,15 +44,16 @@ def write_annotations(kube: Kube, holder: Workload, annotations: Mapping[str, st
 
 def await_leader(store: Store, workload: str, schedule: Schedule) -> None:
     """Return once the status shows this schedule. Raises CommandError if the leader cannot follow it."""
-    deadline = time.monotonic() + _NOTICE_S
-    while time.monotonic() < deadline:
+    began = time.monotonic()
+    while (waited_s := time.monotonic() - began) < _NOTICE_S:
         status = published(store)
         shown = next((each.snapshots for each in status.protected if each.id == workload), None)
         if shown is not None and (shown.every_s, shown.keep) == (schedule.every_s, schedule.keep):
-            for finding in status.found:
-                if (finding.code, finding.resource) == (SNAPSHOT_FAILED, workload):
-                    raise CommandError(f"the schedule is recorded, but {finding.text}", Exit.UNAVAILABLE)
-            return
+            failures = [each.text for each in status.found if (each.code, each.resource) == (SNAPSHOT_FAILED, workload)]
+            if not failures:
+                return
+            if waited_s >= _NEXT_LOOK_S:
+                raise CommandError(f"the schedule is recorded, but {failures[0]}", Exit.UNAVAILABLE)
         time.sleep(_LOOK_S)
     text = "the schedule is recorded, but hamgr's leader has not confirmed it: see `hamgr version` and `hamgr status`"
     raise CommandError(text, Exit.TIMEOUT)

@@ -1,5 +1,4 @@
 # Starts MariaDB or MySQL, and ends with 0 once it answers. Arguments: DATA_DIRECTORY SOCKET SERVER_ARGUMENT...
-# Only the exit code 1 is a verdict on the snapshot.
 directory=$1 socket=$2
 shift 2
 PATH=$PATH:/usr/sbin:/usr/libexec
@@ -11,7 +10,8 @@ admin=$(command -v mariadb-admin || command -v mysqladmin) || { echo "the image 
 "$server" "$@" &
 pid=$!
 # A refused login is an answer too, and ping counts it as one.
-until "$admin" --no-defaults --socket="$socket" ping >/dev/null 2>&1; do
+# Without the host and the protocol, a variable such as MYSQL_HOST would send it to another server.
+until "$admin" --no-defaults --host=localhost --protocol=socket --socket="$socket" ping >/dev/null 2>&1; do
     if ! kill -0 $pid 2>/dev/null; then
         wait $pid
         [ $? != 137 ] || { echo "the server was killed, perhaps for lack of memory"; exit 137; }

@@ -1,4 +1,4 @@
-"""The workload that `snapshot` or `restore` is about, with its only claim."""
+"""The workload that `snapshot` or `restore` is about, with one of its claims."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,10 +15,10 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, PV, PVC, STATEFUL_SET, Kind, Obj, listed_in, name_of
 from hamgr.kube.pods import node_of
-from hamgr.kube.snapshots import VOLUME_SNAPSHOT
+from hamgr.kube.snapshots import NO_SNAPSHOT_API, find_snapshot_kind
 from hamgr.kube.volumes import claims_of, claims_of_set, find_bound_pv
 from hamgr.kube.workloads import ANNOTATION_PAIR, WORDS, WORKLOAD_KINDS, is_adopted
-from hamgr.protect.snapshots.snapshot import NO_SNAPSHOT_API, Snapshot, SnapshotError, choose_claim, sort_newest_first
+from hamgr.protect.snapshots.snapshot import Snapshot, SnapshotError, choose_claim, sort_newest_first
 from hamgr.protect.workloads.workload import Workload, parse_reference
 
 WITHOUT_SERVER = "with `replicas: 0` so that no server starts on an empty disk"
@@ -52,6 +52,12 @@ class Subject:
         """The words that name it on a command line."""
         return f"{self.id.partition('/')[2]} -n {self.namespace}"
 
+    def owns(self, snapshot: Snapshot) -> bool:
+        """An imported snapshot names no claim, and may have come from another namespace."""
+        if snapshot.claim:
+            return snapshot.claim == self.claim_name
+        return snapshot.workload.partition("/")[2] in (self.id.partition("/")[2], f"pvc/{self.claim_name}")
+
     def require_disk(self) -> tuple[Obj, Obj]:
         """Return its claim and that claim's volume. Raises SnapshotError."""
         if self.claim is None or self.volume is None:
@@ -76,19 +82,45 @@ def find_object(kube: Kube, kind: Kind, name: str, namespace: str = "") -> Obj |
 
 
 def read_subject(kube: Kube, reference: str, namespace: str) -> Subject:
-    """For pvc/NAME, it is the workload that uses the claim. Raises CommandError, KubeError, SnapshotError."""
-    kind, obj = _read_workload(kube, reference, namespace)
-    workload = Workload.collect(kind, obj, list_pods(kube, obj, obj["metadata"]["namespace"]))
+    """Return a workload with its only claim, or with the one that is named. Raises as `read_workload`."""
+    workload, claims = read_workload(kube, reference, namespace)
+    return read_claim(kube, workload, choose_claim(claims))
+
+
+def read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Workload, list[str]]:
+    """Return a workload and its claims. For pvc/NAME, return the workload that uses it, and that claim alone.
+
+    Raises CommandError, KubeError, SnapshotError.
+    """
+    kind, obj, claims = _read_workload(kube, reference, namespace)
     if is_adopted(obj):
         raise SnapshotError(_PAIR_GUIDE if ANNOTATION_PAIR in obj["metadata"].get("annotations", {}) else _ON_ITS_OWN)
-    name = choose_claim(_list_claims(kind, obj))
+    if not claims:
+        raise SnapshotError("it has no claim")
+    return Workload.collect(kind, obj, list_pods(kube, obj, obj["metadata"]["namespace"])), claims
+
+
+def read_claim(kube: Kube, workload: Workload, name: str) -> Subject:
+    """Raises KubeError, SnapshotError."""
     claim = find_object(kube, PVC, name, workload.namespace)
     if claim is not None and read_marks(claim).copy == MEMBER:
         raise SnapshotError(_PAIR_GUIDE)
     return Subject(workload, name, claim, find_bound_pv(claim, lambda pv: find_object(kube, PV, pv)))
 
 
-def _read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj]:
+def uses_claim(workload: Workload, claim: str) -> bool:
+    """A StatefulSet also has the claims of the pods that it would get if it were scaled up."""
+    return claim in claims_of(workload.template) or find_claim_template(workload, claim) is not None
+
+
+def find_claim_template(workload: Workload, claim: str) -> Obj | None:
+    """Return the template from which a StatefulSet would create this claim."""
+    stem, _, number = claim.rpartition("-")
+    templates = listed_in(workload.obj["spec"], "volumeClaimTemplates") if number.isdecimal() else ()
+    return next((each for each in templates if stem == f"{name_of(each)}-{name_of(workload.obj)}"), None)
+
+
+def _read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, list[str]]:
     try:
         kind, obj, name = read_object(kube, reference, namespace)
     except CommandError as error:
@@ -97,14 +129,14 @@ def _read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Ob
         advice = f"If it was deleted, apply its manifest first, {WITHOUT_SERVER}"
         raise CommandError(f"{error}. {advice}", error.code) from None
     if kind is not PVC:
-        return kind, obj
+        return kind, obj, _list_claims(kind, obj)
     namespace, _, claim = parse_reference(name)
     listed = ((kind, each) for kind in WORKLOAD_KINDS for each in kube.list(kind.collection(namespace)).items)
     users = [user for user in listed if claim in _list_claims(*user)]
     if len(users) != 1:
         named = ", ".join(f"{WORDS[kind]}/{name_of(each)}" for kind, each in users)
         raise SnapshotError(f"name one of its users: {named}" if users else "no Deployment or StatefulSet uses it")
-    return users[0]
+    return *users[0], [claim]
 
 
 def _list_claims(kind: Kind, obj: Obj) -> list[str]:
@@ -117,13 +149,29 @@ def _list_claims(kind: Kind, obj: Obj) -> list[str]:
     return list(dict.fromkeys(claims))
 
 
+def has_pod_for(kind: Kind, obj: Obj, claim: str) -> bool:
+    """Return whether the workload's present scale gives this claim a pod."""
+    return bool(obj["spec"].get("replicas", 1)) and claim in _list_claims(kind, obj)
+
+
 def list_snapshots(kube: Kube, subject: Subject) -> list[Snapshot]:
     """Return the snapshots of its claim, also those of other tools, newest first. Raises SnapshotError, KubeError."""
+    return list(filter(subject.owns, list_all_snapshots(kube, subject.namespace)))
+
+
+def list_all_snapshots(kube: Kube, namespace: str) -> list[Snapshot]:
+    """Return them newest first. Raises SnapshotError, KubeError."""
+    kind = find_snapshot_kind(kube)
     try:
-        found = map(Snapshot, kube.list(VOLUME_SNAPSHOT.collection(subject.namespace)).items)
+        return sort_newest_first(Snapshot(each, kind) for each in kube.list(kind.collection(namespace)).items)
     except NotFound:
         raise SnapshotError(NO_SNAPSHOT_API) from None
-    return sort_newest_first(each for each in found if each.claim == subject.claim_name)
+
+
+def find_snapshot(kube: Kube, name: str, namespace: str) -> Snapshot | None:
+    kind = find_snapshot_kind(kube)
+    found = find_object(kube, kind, name, namespace)
+    return None if found is None else Snapshot(found, kind)
 
 
 def list_fitting_nodes(kube: Kube, subject: Subject, volume: Obj | None = None) -> list[str]:

@@ -5,16 +5,16 @@ from collections.abc import Iterator
 
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
+from hamgr.cli.polling import await_no_reason
 from hamgr.cli.screen import say
 from hamgr.cli.snapshots.subject import Subject
 from hamgr.kube.errors import AlreadyExists, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Obj, name_of
-from hamgr.kube.snapshots import VOLUME_SNAPSHOT
+from hamgr.kube.snapshots import NO_SNAPSHOT_API, create_snapshot, derive_class_kind, find_snapshot_kind
 from hamgr.protect.snapshots.snapshot import (
+    CONFIRMED_WITHIN_S,
     MANUAL,
-    NO_SNAPSHOT_API,
-    SNAPSHOT_CLASS,
     Snapshot,
     SnapshotError,
     choose_class,
@@ -22,13 +22,12 @@ from hamgr.protect.snapshots.snapshot import (
 )
 
 _LOOK_S = 0.3
-_TROUBLE_LASTS_S = 30.0  # the snapshot controller also reports conflicts that it overcomes at once
 
 
 def read_class(kube: Kube, subject: Subject, wanted: str) -> Obj:
     """Raises SnapshotError, KubeError."""
     try:
-        classes = kube.list(SNAPSHOT_CLASS.collection()).items
+        classes = kube.list(derive_class_kind(find_snapshot_kind(kube)).collection()).items
     except NotFound:
         raise SnapshotError(NO_SNAPSHOT_API) from None
     return choose_class(classes, subject.require_disk()[1], wanted)
@@ -44,30 +43,29 @@ def list_limits(subject: Subject, snapshot_class: Obj) -> Iterator[str]:
 
 def take_snapshot(kube: Kube, subject: Subject, snapshot_class: Obj, timeout_s: float) -> Snapshot:
     """Raises CommandError, KubeError."""
-    snapshot = _create(kube, subject, snapshot_class)
+    snapshot, began = _create(kube, subject, snapshot_class), time.monotonic()
     say(f"Waiting for snapshot {snapshot.name}. The server keeps running, and Ctrl-C ends only this wait.")
-    began = untroubled_at = time.monotonic()
-    while not snapshot.is_ready:
-        now = time.monotonic()
-        if snapshot.obj.get("status") and not snapshot.error:
-            untroubled_at = now
-        elif now - untroubled_at > _TROUBLE_LASTS_S:
+
+    def explain() -> str:
+        nonlocal snapshot
+        snapshot = Snapshot(kube.get(snapshot.path), snapshot.kind)
+        if not snapshot.is_taken and time.monotonic() - began >= CONFIRMED_WITHIN_S:
             command = f"kubectl delete volumesnapshot {snapshot.name} -n {subject.namespace}"
             text = f"snapshot {snapshot.name} has failed so far: {snapshot.explain_wait()}"
             raise CommandError(f"{text}. Kubernetes keeps trying. To give up, run `{command}`")
-        if now - began > timeout_s:
-            text = f"snapshot {snapshot.name} is not ready after {timeout_s:g} s: {snapshot.explain_wait()}"
-            raise CommandError(f"{text}. `hamgr snapshot list {subject.arguments}` shows its state", Exit.TIMEOUT)
-        time.sleep(_LOOK_S)
-        snapshot = Snapshot(kube.get(snapshot.path))
+        return "" if snapshot.is_ready else snapshot.explain_wait()
+
+    if why := await_no_reason(explain, began + timeout_s, _LOOK_S):
+        text = f"snapshot {snapshot.name} is not ready after {timeout_s:g} s: {why}"
+        raise CommandError(f"{text}. `hamgr snapshot list {subject.arguments}` shows its state", Exit.TIMEOUT)
     return snapshot
 
 
 def _create(kube: Kube, subject: Subject, snapshot_class: Obj) -> Snapshot:
     body = make_snapshot(subject.workload, subject.require_disk()[0], snapshot_class, MANUAL, time.time())
-    collection = VOLUME_SNAPSHOT.collection(subject.namespace)
+    kind = find_snapshot_kind(kube)
     try:
-        return Snapshot(kube.post(collection, body))
+        return Snapshot(create_snapshot(kube, kind, subject.namespace, body), kind)
     except AlreadyExists:  # another one was taken in the same second
         body["metadata"]["generateName"] = f"{body['metadata'].pop('name')}-"
-        return Snapshot(kube.post(collection, body))
+        return Snapshot(create_snapshot(kube, kind, subject.namespace, body), kind)

@@ -1,35 +1,26 @@
-"""Restores a snapshot to a scratch claim, starts a server on it, and records the result on the snapshot."""
+"""Restores a snapshot to a scratch claim, starts a server on it, and records a success on the snapshot."""
 
 import math
 import time
 from functools import cache
 
 from hamgr.api.incident import text_of
+from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.render.times import name_moment
 from hamgr.cli.scratch import REMOVAL_S, SNAPSHOT_TEST, Scratch, begin_scratch, remove_scratches
 from hamgr.cli.screen import say
 from hamgr.cli.snapshots.copy_pod import NO_SIDECARS, Copy, find_server, make_copy
-from hamgr.cli.snapshots.new_disk import explain_pending, make_claim_spec, read_ready_snapshot
+from hamgr.cli.snapshots.new_disk import explain_pending, make_claim_spec, read_ready_snapshot, recall_claim_spec
 from hamgr.cli.snapshots.subject import Subject, find_object, list_snapshots
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, POD, PVC, Obj, uid_of
 from hamgr.kube.pods import PodState, judge_pod
 from hamgr.kube.volumes import name_bound_volume
-from hamgr.protect.snapshots.snapshot import (
-    ANNOTATION_TEST_FAILED,
-    ANNOTATION_TEST_SECONDS,
-    ANNOTATION_TESTED,
-    Snapshot,
-    SnapshotError,
-)
+from hamgr.protect.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot, SnapshotError
 
 _LOOK_S = 0.5
-_CANNOT_START = 1  # the exit code of start_copy.sh if the server has ended by itself, or there is no database
-
-
-class CopyFailedError(Exception):
-    """The server cannot start on the copy. A test that could not run to its end raises SnapshotError instead."""
+_ENDED_BY_ITSELF = 1  # the exit code of start_copy.sh for that, or if there is no database
 
 
 def choose_snapshot(kube: Kube, subject: Subject, name: str) -> Snapshot:
@@ -42,14 +33,16 @@ def choose_snapshot(kube: Kube, subject: Subject, name: str) -> Snapshot:
 
 
 def try_snapshot(kube: Kube, subject: Subject, snapshot: Snapshot, timeout_s: float, *, yes: bool) -> int:
-    """Return the seconds until the server has answered. Raises CopyFailedError, SnapshotError, KubeError."""
+    """Return the seconds until the server has answered. Raises CommandError, SnapshotError, KubeError."""
     get_config_map = cache(lambda name: find_object(kube, CONFIG_MAP, name, subject.namespace))
     server, directory = find_server(subject.workload, get_config_map)
-    claim = make_claim_spec(kube, subject, snapshot)
+    claim = make_claim_spec(kube, snapshot, subject.claim or {"spec": recall_claim_spec(snapshot)})
     say(
         f"This restores snapshot {snapshot.name} of {name_moment(text_of(snapshot.taken_at))} to a new disk, and "
         f"starts {server.spec['image']} on it without networking. It does not touch {subject.id}."
     )
+    if snapshot.image not in ("", server.spec["image"]):
+        say(f"Note: the snapshot was taken with {snapshot.image}. Another version may refuse its data.")
     confirm("Create the scratch disk and server? Both are removed afterwards.", yes)
 
     scratch, began = begin_scratch(kube, subject.namespace, SNAPSHOT_TEST), time.monotonic()
@@ -57,10 +50,7 @@ def try_snapshot(kube: Kube, subject: Subject, snapshot: Snapshot, timeout_s: fl
         _create_copy(kube, scratch, claim, make_copy(subject.workload, server, directory, scratch.name), timeout_s)
         _await_answer(kube, scratch, began + timeout_s)
         seconds = math.ceil(time.monotonic() - began)
-        _record_verdict(kube, snapshot, seconds)
-    except CopyFailedError:
-        _record_verdict(kube, snapshot, None)
-        raise
+        _record_success(kube, snapshot, seconds)
     finally:
         remove_scratches(kube, SNAPSHOT_TEST, [scratch], REMOVAL_S)
     return seconds
@@ -83,8 +73,12 @@ def _await_answer(kube: Kube, scratch: Scratch, deadline: float) -> None:
             if ending["exitCode"] == 0:
                 return
             log = ending.get("message") or ending.get("reason", "")
-            error = CopyFailedError if ending["exitCode"] == _CANNOT_START else SnapshotError
-            raise error(f"the server has ended with code {ending['exitCode']}:\n{log.strip()}")
+            if ending["exitCode"] != _ENDED_BY_ITSELF:
+                raise SnapshotError(f"the server has ended with code {ending['exitCode']}:\n{log.strip()}")
+            raise CommandError(
+                "the copy's server has not started. That may be due to the snapshot, the "
+                f"image, or what init containers and scripts prepare, so nothing is recorded. Its log:\n{log.strip()}"
+            )
         judgment = judge_pod(pod)
         if judgment.state in (PodState.BLOCKED, PodState.ENDED, PodState.TERMINATING):
             raise SnapshotError(judgment.why)
@@ -116,12 +110,7 @@ def _explain_wait(kube: Kube, scratch: Scratch, pod: Obj) -> str:
     return judge_pod(pod).why
 
 
-def _record_verdict(kube: Kube, snapshot: Snapshot, seconds: int | None) -> None:
-    """seconds: until the server has answered; None if it has failed."""
-    now = f"{kube.now():%Y-%m-%dT%H:%M:%SZ}"
-    annotations: dict[str, str | None]
-    if seconds is None:
-        annotations = {ANNOTATION_TESTED: None, ANNOTATION_TEST_SECONDS: None, ANNOTATION_TEST_FAILED: now}
-    else:
-        annotations = {ANNOTATION_TESTED: now, ANNOTATION_TEST_SECONDS: str(seconds), ANNOTATION_TEST_FAILED: None}
+def _record_success(kube: Kube, snapshot: Snapshot, seconds: int) -> None:
+    """A failure is not recorded: it may as well come from a newer image, or from what the copy lacks."""
+    annotations = {ANNOTATION_TESTED: f"{kube.now():%Y-%m-%dT%H:%M:%SZ}", ANNOTATION_TEST_SECONDS: str(seconds)}
     kube.patch_merge(snapshot.path, {"metadata": {"uid": uid_of(snapshot.obj), "annotations": annotations}})

@@ -3,12 +3,12 @@
 Pairs and adopted databases need none of this: hamgr's finalizer holds their claims, and `disk-doomed` reports that.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED, RESTORING
-from hamgr.api.conditions import UNKNOWN, WELL, Condition
+from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED
+from hamgr.api.conditions import WELL, Condition
 from hamgr.api.status import Finding
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import (
@@ -21,17 +21,16 @@ from hamgr.kube.objects import (
     is_terminating,
     labels_of,
     name_of,
-    namespace_of,
 )
-from hamgr.kube.reclaim import ANNOTATION_RESTORED, is_being_restored, is_retained
+from hamgr.kube.reclaim import ANNOTATION_RESTORED, is_retained
 from hamgr.kube.volumes import find_bound_pv
-from hamgr.kube.workloads import format_id
 from hamgr.protect.workloads.catalog import Catalog
 
 SETTLE_S = 5.0  # workloads, claims and volumes come by separate watches, and one may be ahead
 REMEMBER_S = 86400.0  # a disk that was erased together with its workload
 _UNLABELLED_WITHIN_S = 60.0  # after `unprotect` has announced it
 _MOST_LOST = 5  # disks of one claim
+_WITHOUT_SERVER = ". Apply a deleted manifest with `replicas: 0`, so that no empty database starts"
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +68,7 @@ class ClaimWatch:
         self._catalog = catalog
         self._cache = catalog.cache
         self.records = records
-        self.restoring: frozenset[str] = frozenset()  # workloads
+        self._restoring: Collection[str] = ()
         self._doubted_since: dict[str, float] = {}
         self._unprotected_at: dict[str, float] = {}
 
@@ -89,17 +88,14 @@ class ClaimWatch:
         self._unprotected_at[workload] = now
         self.records = {key: each for key, each in self.records.items() if each.workload != workload}
 
-    def look(self, now: float) -> None:
+    def look(self, restoring: Collection[str], now: float) -> None:
+        """restoring: the claims whose restore is recorded, as NAMESPACE/CLAIM."""
         self._unprotected_at = {
             name: at
             for name, at in self._unprotected_at.items()
             if self._catalog.find_workload(name) and now - at < _UNLABELLED_WITHIN_S
         }
-        self.restoring = frozenset(
-            format_id(namespace_of(obj), kind, name_of(obj))
-            for kind, obj in self._catalog.list_claim_users()
-            if is_being_restored(obj)
-        )
+        self._restoring = restoring
         users = {
             f"{workload.namespace}/{claim}": workload.id
             for workload in reversed(self._catalog.list_workloads())
@@ -141,8 +137,8 @@ class ClaimWatch:
             and (ANNOTATION_RESTORED in annotations_of(pv) or any(map(disk.is_same, record.lost)))
         ):
             return ClaimRecord(record.workload, disk, is_chosen=True)
-        if record.workload in self.restoring:
-            return record
+        if disk is None and key in self._restoring:
+            return record  # it is between its two claims, and the watch of restores reports it if that lasts
         if disk is None and record.disk and claim is not None and claim["spec"].get("volumeName") == record.disk.volume:
             return record  # the claim still names its volume, and Kubernetes has yet to bind the two
         if record.disk is not None and not record.disk.is_same(disk):
@@ -180,9 +176,7 @@ class ClaimWatch:
     def list_conditions(self) -> Iterator[Condition]:
         for claim, record in self.records.items():
             key, workload, disk = f"claim/{claim}", record.workload, record.disk
-            if workload in self.restoring:
-                yield Condition(key, UNKNOWN)
-            elif record.lost:
+            if record.lost:
                 finding = self._report(claim, record)
                 state = f"on {disk.handle or disk.volume}" if disk else "lost"
                 task = "claim_replaced" if disk else "claim_lost"
@@ -194,16 +188,7 @@ class ClaimWatch:
                 yield Condition(key, WELL)
 
     def list_findings(self) -> Iterator[Finding]:
-        for name in sorted(self.restoring):
-            is_stopped = (self._catalog.find_object(name) or {"spec": {}})["spec"].get("replicas") == 0
-            text = (
-                f"{name} is {'stopped for a restore' if is_stopped else 'being restored'}. If that command was "
-                f"interrupted, {_spell_restore(name)} finishes it"
-            )
-            yield Finding(RESTORING, text, resource=name)
-        for key, record in self.records.items():
-            if record.lost and record.workload not in self.restoring:
-                yield self._report(key, record)
+        return (self._report(key, record) for key, record in self.records.items() if record.lost)
 
     def _report(self, key: str, record: ClaimRecord) -> Finding:
         workload = record.workload
@@ -212,25 +197,29 @@ class ClaimWatch:
             code, happened = CLAIM_LOST, f"{claim} was deleted"
         else:
             code, happened = CLAIM_REPLACED, f"{claim} was deleted, and is back on another disk, which may be empty"
+        is_gone = self._catalog.find_object(workload) is None
         dismiss = f"If that is intended, run `hamgr cleanup {workload}`"
         kept = [each.volume for each in record.lost if each.is_kept]
         if not kept:
             text = f"{happened}. Its old disk is NOT kept: PersistentVolume {record.lost[-1].volume} lacked Retain"
             if self._is_past_help(key, record):
                 return Finding(CLAIM_ERASED, text, resource=workload)
-            return Finding(code, f"{text}. Restore a snapshot or a dump. {dismiss}", resource=workload)
+            return Finding(
+                code, f"{text}. Restore a snapshot or a dump{_WITHOUT_SERVER * is_gone}. {dismiss}", resource=workload
+            )
 
         later = f" (later ones: {', '.join(kept[1:])})" if kept[1:] else ""
-        restore = _spell_restore(workload, "--from", f"pv/{kept[0]}")
+        restore = spell_restore(workload, "--from", f"pv/{kept[0]}")
         if "/pvc/" in workload:
-            remedy = f"Go back to it with {_spell_restore('KIND/NAME', '--from', f'pv/{kept[0]}')} for its workload"
-        elif self._catalog.find_object(workload) is None:
-            remedy = f"To go back to it, apply the manifest again, and run {restore}"
+            remedy = f"Go back to it with {spell_restore('KIND/NAME', '--from', f'pv/{kept[0]}')} for its workload"
+            remedy += _WITHOUT_SERVER * is_gone
+        elif is_gone:
+            remedy = f"To go back to it, apply the manifest with `replicas: 0`, and run {restore}"
         else:
             remedy = f"To go back to it, run {restore}"
         text = f"{happened}. Its old disk is kept, and costs money until it is deleted{later}. {remedy}. {dismiss}"
         return Finding(code, text, resource=workload)
 
 
-def _spell_restore(*arguments: str) -> str:
+def spell_restore(*arguments: str) -> str:
     return f"`{' '.join(('kubectl', 'hamgr', 'restore', *arguments))}`"

@@ -1,4 +1,4 @@
-"""Runs the watches of claims and of free space beside the control loop, and keeps their records in the store."""
+"""Runs the watches of claims, restores and free space beside the control loop, and keeps their records in the store."""
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
@@ -7,8 +7,9 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
+from hamgr.api.bounds import LAST_TIME
 from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED, NOTICE, look_up
-from hamgr.api.status import CRITICAL, AdoptedWorkload, StatusDoc
+from hamgr.api.status import AdoptedWorkload, StatusDoc
 from hamgr.cib.typed import parse_value
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC
@@ -17,6 +18,7 @@ from hamgr.leader.disks import subjects
 from hamgr.leader.disks.claims import ClaimRecord, ClaimWatch
 from hamgr.leader.disks.growing import GrowthAdvice
 from hamgr.leader.disks.readings import UsageReader
+from hamgr.leader.disks.restores import Restore, RestoreWatch
 from hamgr.leader.disks.space import SpaceRecord
 from hamgr.leader.disks.space_watch import SpaceWatch
 from hamgr.leader.disks.subjects import Subject
@@ -53,9 +55,12 @@ class DiskWatch(Chore):
         self._wake = wake
         self.reader = UsageReader(kube, catalog.cache, namespace, clock)
         self._claims = ClaimWatch(catalog, {})
+        self._restores = RestoreWatch(catalog)
+        self.downtimes = self._restores.downtimes
+        self._ran_at = 0.0
         self._space = SpaceWatch(catalog, GrowthAdvice(kube, catalog, clock), {})
         self._is_loaded = False
-        self._stored: tuple[Mapping[str, ClaimRecord], Mapping[str, SpaceRecord]] = {}, {}
+        self._stored: tuple[Mapping[str, ClaimRecord], Mapping[str, SpaceRecord], Mapping[str, Restore]] = {}, {}, {}
         self._may_differ = False  # from what is stored
         self._orders: deque[Callable[[], None]] = deque()
         self._has_changed = False
@@ -91,12 +96,6 @@ class DiskWatch(Chore):
         return has_changed
 
     def add_to(self, status: StatusDoc) -> StatusDoc:
-        """Add the disks, and leave out what a restore causes while it has stopped a workload."""
-        restoring = self._claims.restoring
-        if restoring:
-            stopped = {each.id for each in status.protected if each.id in restoring and not each.replicas}
-            found = (each for each in status.findings if each.resource not in stopped or each.severity == CRITICAL)
-            status = status.with_findings(found)
         return replace(status, disks=self._space.disks)
 
     def run_once(self) -> None:
@@ -113,19 +112,27 @@ class DiskWatch(Chore):
         changes = self._catalog.cache.changes(PV, PVC), self._catalog.count_workload_changes()
         has_changes = changes != self._seen_changes or workloads is not self._workloads
         # Without the right to see workloads, each of them would seem to be deleted.
-        looks_at_claims = (has_changes or has_orders or not self._claims.is_settled) and not self._catalog.is_forbidden
+        is_settled = self._claims.is_settled and not self._restores.records
+        looks_at_claims = (has_changes or has_orders or not is_settled) and not self._catalog.is_forbidden
         has_subjects = has_changes or adopted != self._seen_adopted
         has_new_subjects = has_subjects and self._find_subjects(adopted)
         looks_at_space = has_new_subjects or readings is not self._seen_readings
         self._workloads, self._seen_changes, self._seen_adopted = workloads, changes, adopted
         self._seen_readings = readings
         if looks_at_claims:
-            self._claims.look(self._now())
+            self._look_at_claims()
+        self._ran_at = self._now()
         if looks_at_space:
             self._space.look(self._subjects, readings, self._now())
         if looks_at_claims or looks_at_space:
             self._may_differ = True
             self._publish()
+
+    def _look_at_claims(self) -> None:
+        before, now = self._claims.records, self._now()
+        self._restores.find_recorded()
+        self._claims.look(self._restores.recorded, now)
+        self._restores.look(before, self._claims.records, self._ran_at or now, now)
 
     def _find_subjects(self, adopted: _Adopted) -> bool:
         """Return whether they have changed."""
@@ -141,13 +148,18 @@ class DiskWatch(Chore):
         return True
 
     def _publish(self) -> None:
-        found = [*self._claims.list_findings(), *self._space.findings]
+        now = self._now()
+        found = [*self._claims.list_findings(), *self._restores.list_findings(now), *self._space.findings]
         findings = tuple(each for each in found if look_up(each.code).severity != NOTICE)
         notices = tuple(each for each in found if look_up(each.code).severity == NOTICE)
         has_changed = (findings, notices) != (self.findings, self.notices)
         self.findings, self.notices = findings, notices
-        self.conditions = (*self._claims.list_conditions(), *self._space.conditions)
-        if has_changed:
+        self.conditions = (
+            *self._claims.list_conditions(),
+            *self._restores.list_conditions(now),
+            *self._space.conditions,
+        )
+        if has_changed or self.downtimes:
             self._has_changed = True
             self._wake()
 
@@ -160,18 +172,24 @@ class DiskWatch(Chore):
         claims = _parse_each(ClaimRecord, value.get("claims"))
         self._claims.records = {key: each for key, each in claims.items() if "/" in key and _is_workload(each.workload)}
         self._space.records = _parse_each(SpaceRecord, value.get("space"))
-        self._stored = self._claims.records, self._space.records
+        restores = _parse_each(Restore, value.get("restores"))
+        self._restores.records = {key: each for key, each in restores.items() if _is_sound(each)}
+        self._stored = self._claims.records, self._space.records, self._restores.records
         self._is_loaded = True
 
     def _save(self) -> None:
-        claims = self._claims.records
+        claims, restores = self._claims.records, self._restores.records
         space = {key: each for key, each in self._space.records.items() if not each.is_blank}
-        if (claims, space) != self._stored:
-            value = {"claims": _dump_each(claims), "space": _dump_each(space)}
+        if (claims, space, restores) != self._stored:
+            value = {"claims": _dump_each(claims), "space": _dump_each(space), "restores": _dump_each(restores)}
             with suppress(StoreFull, Unreadable):  # people still have to hear of their disks
                 self._record.update(lambda _: value)
-            self._stored = claims, space
+            self._stored = claims, space, restores
         self._may_differ = False
+
+
+def _is_sound(restore: Restore) -> bool:
+    return _is_workload(restore.workload) and all(0 <= at < LAST_TIME for at in (restore.began, restore.down_since))
 
 
 def _is_workload(name: str) -> bool:

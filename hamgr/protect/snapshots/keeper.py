@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 
-from hamgr.api.codes import SNAPSHOT_FAILED, SNAPSHOT_LATE
+from hamgr.api.codes import SCHEDULE_LOST, SNAPSHOT_FAILED, SNAPSHOT_LATE
 from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import Finding, SnapshotStatus, StatusDoc
@@ -15,10 +15,20 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.install import advise_upgrade
 from hamgr.kube.objects import PVC, Obj, annotations_of, is_terminating, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.pods import is_ready
-from hamgr.kube.reclaim import is_being_restored
-from hamgr.kube.snapshots import VOLUME_SNAPSHOT
+from hamgr.kube.reclaim import name_restored_claim
+from hamgr.kube.snapshots import (
+    NO_SNAPSHOT_API,
+    VOLUME_SNAPSHOT,
+    create_snapshot,
+    derive_class_kind,
+    find_snapshot_kind,
+    snapshot_behind,
+)
+from hamgr.kube.volumes import was_bound
+from hamgr.protect.snapshots.known_schedules import KnownSchedules
 from hamgr.protect.snapshots.schedule import (
     ANNOTATION_EVERY,
+    ANNOTATION_KEEP,
     Schedule,
     explain_delay,
     explain_failure,
@@ -29,9 +39,7 @@ from hamgr.protect.snapshots.schedule import (
 )
 from hamgr.protect.snapshots.snapshot import (
     LABEL_SNAPSHOT,
-    NO_SNAPSHOT_API,
     SCHEDULED,
-    SNAPSHOT_CLASS,
     Snapshot,
     SnapshotError,
     choose_claim,
@@ -41,6 +49,7 @@ from hamgr.protect.snapshots.snapshot import (
 )
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
+from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
 
 _LOOK_S = 10.0
@@ -51,13 +60,23 @@ type _ByClaim = Mapping[tuple[str, str], Sequence[Snapshot]]
 
 
 class SnapshotKeeper(Chore):
-    """The snapshots are its only memory of a schedule."""
+    """The snapshots are its only memory of what a schedule has done."""
 
-    def __init__(self, kube: Kube, catalog: Catalog, now: Callable[[], float], wake: Callable[[], None]) -> None:
-        """wake: has the leader make a round."""
+    def __init__(
+        self,
+        kube: Kube,
+        catalog: Catalog,
+        known: StoredRecord | None,
+        now: Callable[[], float],
+        wake: Callable[[], None],
+    ) -> None:
+        """known: for `KnownSchedules`. wake: has the leader make a round."""
         super().__init__()
         self._kube = kube
         self._catalog = catalog
+        self._known = KnownSchedules(known)
+        self._lost: list[str] = []
+        self._kind = VOLUME_SNAPSHOT
         self._now = now
         self._wake = wake
         self._states: Mapping[str, SnapshotStatus] = {}
@@ -69,29 +88,33 @@ class SnapshotKeeper(Chore):
     def run_once(self) -> None:
         if not self._catalog.is_complete:
             return
-        workloads = [each for each in self._catalog.list_workloads() if ANNOTATION_EVERY in annotations_of(each.obj)]
+        protected = self._catalog.list_workloads()
+        workloads = [each for each in protected if ANNOTATION_EVERY in annotations_of(each.obj)]
         schedules = {each.id: annotations_of(each.obj) for each in workloads}
-        if schedules == self._schedules and (not schedules or self._now() < self._next_look_at):
+        lost = self._known.list_lost(protected, self._now())
+        is_unchanged = (schedules, lost) == (self._schedules, self._lost)
+        if is_unchanged and (not schedules or self._now() < self._next_look_at):
             return
         self._next_look_at = self._now() + _LOOK_S
-        self._schedules = schedules
+        self._schedules, self._lost = schedules, lost
         self._look(workloads)
 
     def _look(self, workloads: Sequence[Workload]) -> None:
         by_claim, obstacle = self._list_snapshots() if workloads else ({}, "")
         self._next_look_at += _LOOK_PER_SNAPSHOT_S * sum(map(len, by_claim.values()))
-        list_classes = cache(lambda: self._kube.list(SNAPSHOT_CLASS.collection()).items)
+        list_classes = cache(lambda: self._kube.list(derive_class_kind(self._kind).collection()).items)
         self._created = 0
-        states, findings = {}, []
+        states, findings = {}, list(map(_report_loss, self._lost))
         for workload in workloads:
             states[workload.id] = SnapshotStatus()
             try:
-                schedule = read_schedule(annotations_of(workload.obj))
+                claims = self._list_claims(workload)
+                snapshots = by_claim.get((workload.namespace, next(iter(claims), "")), ())
+                schedule = read_schedule(annotations_of(workload.obj), snapshots)
                 states[workload.id] = SnapshotStatus(schedule.every_s, schedule.keep)
                 if obstacle:
                     raise SnapshotError(obstacle)
-                claim = choose_claim(self._list_claims(workload))
-                snapshots = by_claim.get((workload.namespace, claim), ())
+                claim = choose_claim(claims)
                 pv = self._catalog.cache.find_pv(workload.namespace, claim)
                 states[workload.id] = _summarize(schedule, snapshots, name_of(pv) if pv else "")
                 if finding := self._follow(workload, schedule, claim, pv, snapshots, list_classes):
@@ -106,8 +129,9 @@ class SnapshotKeeper(Chore):
         """Return hamgr's snapshots by their namespace and claim, and why they cannot be listed."""
         by_claim = defaultdict(list)
         try:
-            for obj in self._kube.list(VOLUME_SNAPSHOT.collection(), label_selector=LABEL_SNAPSHOT).items:
-                by_claim[namespace_of(obj), Snapshot(obj).claim].append(Snapshot(obj))
+            self._kind = find_snapshot_kind(self._kube)
+            for obj in self._kube.list(self._kind.collection(), label_selector=LABEL_SNAPSHOT).items:
+                by_claim[namespace_of(obj), Snapshot(obj).claim].append(Snapshot(obj, self._kind))
         except Forbidden:
             return {}, f"hamgrd may not list VolumeSnapshots. {advise_upgrade('scheduleSnapshots=true')}"
         except NotFound:
@@ -131,18 +155,21 @@ class SnapshotKeeper(Chore):
     ) -> Finding | None:
         """Take and delete what the schedule asks for, and return its warning. Raises SnapshotError, KubeError."""
         claim = self._catalog.cache.get(PVC, claim_name, workload.namespace)
-        if claim is None or pv is None or is_terminating(claim) or self._is_restoring(workload):
+        if claim is None or pv is None:
             return None  # the watch of claims reports a lost one
         scheduled, now = select_scheduled(snapshots, workload.id, name_of(pv)), self._now()
         # Without a ready pod the disk may be moving, which a cloud can hold up for a snapshot. Or its data is damaged,
         # and new snapshots would push out the good ones.
         is_serving = any(map(is_ready, workload.list_server_pods()))
+        pause = self._explain_pause(claim)
         try:
             for snapshot in list_expired(schedule, scheduled):
-                self._delete(snapshot)
-            if is_serving and is_due(schedule, scheduled, now) and self._created < _MOST_CREATED:
+                if not self._is_in_use(snapshot):
+                    self._delete(snapshot)
+            if is_serving and not pause and is_due(schedule, scheduled, now) and self._created < _MOST_CREATED:
                 snapshot_class = choose_class(list_classes(), pv, schedule.snapshot_class)
-                scheduled[:0] = self._create(make_snapshot(workload, claim, snapshot_class, SCHEDULED, now), workload)
+                body = make_snapshot(workload, claim, snapshot_class, SCHEDULED, now)
+                scheduled[:0] = self._create(body, workload, schedule)
         except NotFound:
             raise SnapshotError(NO_SNAPSHOT_API) from None
         except (Forbidden, Invalid) as error:
@@ -150,23 +177,30 @@ class SnapshotKeeper(Chore):
         if why := explain_failure(scheduled, now):
             return _report_failure(workload, why)
         # A stopped workload writes nothing, so its newest snapshot is as good as it was.
-        if workload.replicas and (why := explain_delay(schedule, scheduled, now)):
+        if workload.replicas and (why := explain_delay(schedule, scheduled, now, pause)):
             return Finding(SNAPSHOT_LATE, f"the snapshot of {workload.id} is late: {why}", resource=workload.id)
         return None
 
-    def _is_restoring(self, workload: Workload) -> bool:
+    def _explain_pause(self, claim: Obj) -> str:
         """A snapshot that is not ready would keep the claim that a restore has to replace."""
-        if workload.kind is not PVC:
-            return is_being_restored(workload.obj)
-        return any(is_being_restored(obj) for _, obj in self._catalog.list_claim_users(workload.namespace))
+        users = (obj for _, obj in self._catalog.list_claim_users(namespace_of(claim)))
+        if name_of(claim) in map(name_restored_claim, users):
+            return "its restore is unfinished"
+        return "its claim is being deleted" if is_terminating(claim) else ""
 
-    def _create(self, body: Obj, workload: Workload) -> list[Snapshot]:
+    def _is_in_use(self, snapshot: Snapshot) -> bool:
+        """Return whether a disk is being created from it, as for a restore or a test."""
+        claims = self._catalog.cache.list(PVC, namespace_of(snapshot.obj))
+        return any(snapshot_behind(each) == snapshot.name and not was_bound(each) for each in claims)
+
+    def _create(self, body: Obj, workload: Workload, schedule: Schedule) -> list[Snapshot]:
+        body["metadata"]["annotations"][ANNOTATION_KEEP] = str(schedule.keep)
         try:
-            created = self._kube.post(VOLUME_SNAPSHOT.collection(workload.namespace), body)
+            created = create_snapshot(self._kube, self._kind, workload.namespace, body)
         except AlreadyExists:  # one was taken by hand in this second
             return []
         self._created += 1
-        return [Snapshot(created)]
+        return [Snapshot(created, self._kind)]
 
     def _delete(self, snapshot: Snapshot) -> None:
         """One that has changed since the list, as by a test's result, is judged again."""
@@ -177,7 +211,8 @@ class SnapshotKeeper(Chore):
     def _publish(self, states: Mapping[str, SnapshotStatus], findings: tuple[Finding, ...]) -> None:
         warnings = {each.resource: each for each in findings}
         now = self._now()
-        self.conditions = tuple(_state_schedule(name, each, warnings.get(name), now) for name, each in states.items())
+        conditions = [_state_schedule(name, each, warnings.get(name), now) for name, each in states.items()]
+        self.conditions = (*conditions, *map(_state_presence, states), *(_state_loss(warnings[n]) for n in self._lost))
         if (states, findings) != (self._states, self.findings):
             self._states, self.findings, self._has_changed = states, findings, True
             self._wake()
@@ -211,6 +246,24 @@ def _state_schedule(workload: str, status: SnapshotStatus, warning: Finding | No
         text = f"All clear: {workload} has a recent snapshot again"
         return Condition(key, WELL, "snapshot_ok", text, workload=workload)
     return Condition(key, UNKNOWN)
+
+
+def _state_presence(workload: str) -> Condition:
+    text = f"All clear: {workload} has a schedule of snapshots again"
+    return Condition(f"schedule/{workload}", WELL, "snapshot_ok", text, workload=workload)
+
+
+def _state_loss(warning: Finding) -> Condition:
+    name, task = warning.resource, "snapshot_schedule_lost"
+    return Condition(f"schedule/{name}", TROUBLE, task, warning.text, workload=name, code=warning.code, after_s=_LOOK_S)
+
+
+def _report_loss(workload: str) -> Finding:
+    text = (
+        f"{workload} has lost its schedule of snapshots, as by a replaced manifest. Put the annotation "
+        f"{ANNOTATION_EVERY} into the manifest, or end it with `kubectl hamgr snapshot {workload} --every off`"
+    )
+    return Finding(SCHEDULE_LOST, text, resource=workload)
 
 
 def _report_failure(workload: Workload, why: str) -> Finding:

@@ -5,18 +5,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from hamgr.api.spans import span
-from hamgr.kube.objects import is_terminating, namespace_of
+from hamgr.kube.objects import annotations_of, is_terminating, namespace_of
 from hamgr.protect.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError, sort_newest_first
 
 ANNOTATION_EVERY = "hamgr.io/snapshot-every"
 ANNOTATION_KEEP = "hamgr.io/snapshot-keep"
 ANNOTATION_CLASS = "hamgr.io/snapshot-class"
+ANNOTATION_ENDED = "hamgr.io/snapshots-ended"
+"""When `--every off` last ran."""
 
 DEFAULT_KEEP, MOST_KEPT = 7, 250
 _UNITS_S = {"m": 60, "min": 60, "h": 3600, "d": 86400}
 _LONGEST_INTERVAL_S = 365 * 86400
 _MOST_UNREADY = 3
-_ERROR_COUNTS_AFTER_S = 120.0  # the snapshot controller also reports conflicts that it overcomes at once
 _SHORTEST_GRACE_S, _LONGEST_GRACE_S = 600.0, 6 * 3600.0  # a cloud takes hours for a large disk's first snapshot
 
 
@@ -41,18 +42,34 @@ def parse_interval(text: str) -> int:
     return seconds
 
 
-def read_schedule(annotations: Mapping[str, str]) -> Schedule:
-    """Raises SnapshotError, so that a typo deletes nothing."""
+def read_schedule(annotations: Mapping[str, str], snapshots: Sequence[Snapshot] = ()) -> Schedule:
+    """snapshots: those of its claim. Raises SnapshotError, so that a typo deletes nothing."""
     try:
         every_s = parse_interval(annotations[ANNOTATION_EVERY])
     except ValueError as error:
         raise SnapshotError(f"correct the annotation {ANNOTATION_EVERY}: {error}") from None
-    keep = annotations.get(ANNOTATION_KEEP, str(DEFAULT_KEEP)).strip()
-    if not re.fullmatch("[0-9]{1,3}", keep) or not 1 <= int(keep) <= MOST_KEPT:
+    keep = annotations.get(ANNOTATION_KEEP, str(_recall_keep(snapshots))).strip()
+    if not _is_count(keep):
         raise SnapshotError(
             f"correct the annotation {ANNOTATION_KEEP}: {keep[:40]!r} is no number from 1 to {MOST_KEPT}"
         )
     return Schedule(every_s, int(keep), annotations.get(ANNOTATION_CLASS, "").strip())
+
+
+def _is_count(text: str) -> bool:
+    return bool(re.fullmatch("[0-9]{1,3}", text)) and 1 <= int(text) <= MOST_KEPT
+
+
+def _recall_keep(snapshots: Sequence[Snapshot]) -> int:
+    """A manifest that has lost the annotation must not lower the count, so each scheduled snapshot has it too."""
+    scheduled = sort_newest_first(each for each in snapshots if each.origin == SCHEDULED)
+    if not scheduled:
+        return DEFAULT_KEEP
+    if _is_count(noted := annotations_of(scheduled[0].obj).get(ANNOTATION_KEEP, "")):
+        return max(int(noted), DEFAULT_KEEP)
+    # Release 0.9 has not noted it. A tested one may have outlived the count.
+    ready = [each for each in scheduled if each.is_ready and each.volume == scheduled[0].volume]
+    return min(max(len(ready) - bool(ready and ready[-1].tested), DEFAULT_KEEP), MOST_KEPT)
 
 
 def select_scheduled(snapshots: Sequence[Snapshot], workload: str, volume: str) -> list[Snapshot]:
@@ -84,14 +101,14 @@ def list_expired(schedule: Schedule, scheduled: Sequence[Snapshot]) -> list[Snap
 def explain_failure(scheduled: Sequence[Snapshot], now: float) -> str:
     """Return why the latest snapshots have failed, or ""."""
     unready = _list_unready(scheduled)
-    failed = [each for each in unready if each.error and now - each.requested_at >= _ERROR_COUNTS_AFTER_S]
+    failed = [each for each in unready if each.has_failed(now)]
     if not failed:
         return ""
-    return f"{failed[0].error}. {_advise_deletion(unready)}"
+    return f"{failed[0].name} has failed: {failed[0].explain_wait()}. {_advise_deletion(unready)}"
 
 
-def explain_delay(schedule: Schedule, scheduled: Sequence[Snapshot], now: float) -> str:
-    """Return why the schedule is behind, or ""."""
+def explain_delay(schedule: Schedule, scheduled: Sequence[Snapshot], now: float, pause: str = "") -> str:
+    """Return why the schedule is behind, or "". pause: why no snapshot is taken now, if that is known."""
     ready, unready = [each for each in scheduled if each.is_ready], _list_unready(scheduled)
     if ready:
         due_at = ready[0].requested_at + schedule.every_s
@@ -102,7 +119,7 @@ def explain_delay(schedule: Schedule, scheduled: Sequence[Snapshot], now: float)
     if now - due_at < schedule.grace_s:
         return ""
     if not unready:
-        return "none is taken while the workload has no ready pod"
+        return f"none is taken while {pause or 'the workload has no ready pod'}"
     if now - unready[-1].requested_at < _SHORTEST_GRACE_S:  # the workload, or hamgr, has only just returned
         return "the next one is being taken"
     waited = span(round(now - unready[-1].requested_at, -2))

@@ -1,17 +1,15 @@
 """A VolumeSnapshot of a workload's claim, with what hamgr notes on it. Pure."""
 
 import json
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import Kind, Obj, annotations_of, is_terminating, labels_of, name_of, namespace_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT, created_at, new_snapshot, source_of
 from hamgr.protect.workloads.workload import Workload
-
-SNAPSHOT_CLASS = Kind("VolumeSnapshotClass", VOLUME_SNAPSHOT.base, "volumesnapshotclasses", namespaced=False)
 
 LABEL_SNAPSHOT = "hamgr.io/snapshot"
 SCHEDULED, MANUAL = "scheduled", "manual"  # its values
@@ -21,12 +19,8 @@ ANNOTATION_CLAIM = "hamgr.io/source-claim"
 ANNOTATION_IMAGE = "hamgr.io/source-image"
 ANNOTATION_TESTED = "hamgr.io/tested"
 ANNOTATION_TEST_SECONDS = "hamgr.io/test-seconds"
-ANNOTATION_TEST_FAILED = "hamgr.io/test-failed"
 
-NO_SNAPSHOT_API = (
-    "this cluster has no VolumeSnapshot API. Install the CRDs and the controller of Kubernetes' external-snapshotter, "
-    "or enable your cloud's snapshot add-on"
-)
+CONFIRMED_WITHIN_S = 720.0  # Azure's driver can take ten minutes
 _DEFAULT_CLASS = "snapshot.storage.kubernetes.io/is-default-class"
 _OF_THE_CLAIM = ("accessModes", "storageClassName", "volumeMode", "resources")
 _LONGEST_STEM = 230  # of a name, before its time
@@ -41,6 +35,7 @@ class Snapshot:
     """Any VolumeSnapshot. Another tool's has no `origin`, `workload`, `volume` or `image`."""
 
     obj: Obj
+    kind: Kind = VOLUME_SNAPSHOT
 
     @property
     def name(self) -> str:
@@ -48,10 +43,11 @@ class Snapshot:
 
     @property
     def path(self) -> str:
-        return VOLUME_SNAPSHOT.path(self.name, namespace_of(self.obj))
+        return self.kind.path(self.name, namespace_of(self.obj))
 
     @property
     def claim(self) -> str:
+        """Empty for one that was imported from a VolumeSnapshotContent."""
         return source_of(self.obj)[0]
 
     @property
@@ -78,13 +74,9 @@ class Snapshot:
         return annotations_of(self.obj).get(ANNOTATION_TESTED, "")
 
     @property
-    def test_failed(self) -> str:
-        """When a server failed to start on it, or "". Each test's verdict replaces the earlier one."""
-        return annotations_of(self.obj).get(ANNOTATION_TEST_FAILED, "")
-
-    @property
-    def test_seconds(self) -> str:
-        return annotations_of(self.obj).get(ANNOTATION_TEST_SECONDS, "")
+    def test_seconds(self) -> int | None:
+        seconds = annotations_of(self.obj).get(ANNOTATION_TEST_SECONDS, "")
+        return int(seconds) if re.fullmatch("[0-9]{1,9}", seconds) else None
 
     @property
     def requested_at(self) -> float:
@@ -97,33 +89,49 @@ class Snapshot:
 
     @property
     def is_ready(self) -> bool:
-        return bool(self._status.get("readyToUse")) and not is_terminating(self.obj)
+        return self.was_ready and not is_terminating(self.obj)
+
+    @property
+    def was_ready(self) -> bool:
+        """It may be being deleted now."""
+        return bool(self._status.get("readyToUse"))
+
+    @property
+    def is_taken(self) -> bool:
+        """Whether the cloud has confirmed it. It may still be uploading."""
+        return bool(self._status.get("creationTime")) or self.was_ready
 
     @property
     def error(self) -> str:
-        """The controller's last error. It keeps trying, so the error may pass."""
+        """The controller's last error, only to be quoted: some versions lose it, and others keep an old one."""
         message = (self._status.get("error") or {}).get("message") or ""
         return "" if self.is_ready else str(message).rstrip(".")
-
-    @property
-    def state(self) -> str:
-        if is_terminating(self.obj):
-            return "deleting"
-        if self.is_ready:
-            return "ready"
-        return "failed" if self.error else "pending"
 
     @property
     def _status(self) -> Obj:
         return self.obj.get("status") or {}
 
+    def has_failed(self, now: float) -> bool:
+        return not self.is_taken and now - self.requested_at >= CONFIRMED_WITHIN_S
+
+    def name_state(self, now: float) -> str:
+        if is_terminating(self.obj):
+            return "deleting"
+        if self.is_ready:
+            return "ready"
+        return "failed" if self.has_failed(now) else "pending"
+
     def explain_wait(self) -> str:
         """Return why it is not ready."""
         if is_terminating(self.obj):
             return "it is being deleted"
-        return self.error or (
-            "its driver is still creating it" if self._status else "no snapshot controller has seen it"
-        )
+        if not self._status:
+            return "no snapshot controller has seen it"
+        if self.is_taken:
+            why = "the cloud has taken it, and is still processing it"
+        else:
+            why = "the cloud has not confirmed it (see the log of the CSI driver's container csi-snapshotter)"
+        return f"{why}. The last error was: {self.error}" if self.error else why
 
 
 def sort_newest_first(snapshots: Iterable[Snapshot]) -> list[Snapshot]:
@@ -144,8 +152,12 @@ def choose_claim(claims: Sequence[str]) -> str:
 
 def choose_class(classes: Sequence[Obj], pv: Obj, wanted: str) -> Obj:
     """Return the wanted VolumeSnapshotClass, else the driver's default or only one. Raises SnapshotError."""
-    if not (driver := csi_source(pv).get("driver")):
-        raise SnapshotError(f"PersistentVolume {name_of(pv)} has no CSI driver. Copy the data to a CSI volume")
+    # Unlike the attach-detach controller, the snapshot controller translates no in-tree source.
+    if not (driver := pv["spec"].get("csi", {}).get("driver")):
+        raise SnapshotError(
+            f"PersistentVolume {name_of(pv)} has no `spec.csi`, which a snapshot needs. Copy the data to a CSI volume, "
+            "or take dumps"
+        )
     fitting = [each for each in classes if each.get("driver") == driver]
     if not fitting:
         raise SnapshotError(

@@ -43,7 +43,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import has_ended, has_run, is_ready, node_of
-from hamgr.kube.reclaim import is_retained, spell_retain_command
+from hamgr.kube.reclaim import is_retained, name_restored_claim, spell_retain_command
 from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness
 from hamgr.kube.takers import ClaimWriters, Contest, has_started
 from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
@@ -273,12 +273,18 @@ class Fenceability:
             if was_bound(self.cache.get(PVC, claim, placement.namespace)):
                 yield f"claim {claim} has lost its PersistentVolume, so no other pod could mount it"
         for claim, pv in volumes.items():
-            if is_terminating(self.cache.get(PVC, claim, placement.namespace) or pv):
+            is_deleted = is_terminating(self.cache.get(PVC, claim, placement.namespace) or pv)
+            if is_deleted and not (is_retained(pv) and self._is_being_restored(placement, claim)):
                 yield _explain_deletion(claim, pv)
             if pv["spec"].keys() & {"local", "hostPath"}:
                 yield f"claim {claim} is on a disk of the node itself, which cannot move"
             elif csi_source(pv) and volume_of(pv).write_back:
                 yield str(reason("write-back-cache", pv=name_of(pv)))
+
+    def _is_being_restored(self, placement: Placement, claim: str) -> bool:
+        """`restore` deletes the claim before it stops the server, and creates the next one once the pod is gone."""
+        users = (obj for _, obj in self.list_claim_users() if namespace_of(obj) == placement.namespace)
+        return claim in map(name_restored_claim, (*(each.obj for each in placement.workloads), *users))
 
     def find_unprovable(self, placement: Placement) -> Iterator[Reason]:
         """Yield the reasons for which a detach would not prove that the old pod has stopped writing."""

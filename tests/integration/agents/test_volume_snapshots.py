@@ -163,7 +163,7 @@ def test_without_the_kind_or_the_right_the_remedy_is_told(kube, third) -> None:
     assert "apply config/rbac-snapshots.yaml" in waits(replace(third, kube=Refusing(kube)))
     definition = f"{DEFINITIONS}/{DEFINITION['metadata']['name']}"
     kube.delete(definition, uid=uid_of(kube.get(definition)), grace=0)
-    assert "the VolumeSnapshot API is not available (snapshot.storage.k8s.io/v1): install" in waits(third)
+    assert "this cluster serves no VolumeSnapshots as v1 or v1beta1" in waits(third)
 
 
 def test_without_the_parameter_a_claim_is_only_waited_for(kube, third) -> None:

@@ -1,14 +1,20 @@
-"""What `snapshot` and `restore` refuse and say. tests/real/test_keep_the_data.py has the restores themselves."""
+"""What `snapshot` and `restore` refuse and say. The campaign in tests/fixtures/restore_campaign has the restores."""
+
+import json
+from dataclasses import replace
 
 import pytest
-from fixtures.snapshot_world import CLAIM, DB, DEFINITIONS, open_world
+from fixtures.snapshot_world import CLAIM, DB, DEFINITIONS, READY, open_world
+from hamgr_sandbox.plain_workloads import make_claim, make_stateful_set
 
-from hamgr.cli.restore.record import Record, copy_claim
-from hamgr.cli.restore.steps import Reading, Step, choose_step
-from hamgr.cli.restore.undo import is_unused_copy
-from hamgr.cli.snapshots.subject import read_subject
-from hamgr.kube.objects import POD, PV, Kind
-from hamgr.kube.reclaim import ANNOTATION_RESTORE
+from hamgr.cli.restore.record import Record, copy_claim, name_staging_claim
+from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, Reading, Step, choose_step
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import ZONE
+from hamgr.kube.objects import NODE, POD, PV, PVC, STATEFUL_SET, STORAGE_CLASS, Kind, uid_of
+from hamgr.kube.reclaim import ANNOTATION_RESTORE, ANNOTATION_RESTORED
+from hamgr.kube.snapshots import VOLUME_SNAPSHOT
 
 RESTORE = ("restore", "deployment/db", "--from=pv/kept")
 APPLICATION = Kind("Application", "/apis/argoproj.io/v1alpha1", "applications")
@@ -105,7 +111,7 @@ def test_a_pair_and_several_claims_are_refused_with_the_remedy(world, words):
     volumes = world.kube.get(DB)["spec"]["template"]["spec"]["volumes"]
     more = {"name": "logs", "persistentVolumeClaim": {"claimName": "logs"}}
     world.kube.patch_merge(DB, {"spec": {"template": {"spec": {"volumes": [*volumes, more]}}}})
-    assert "Keep its data on one claim" in refuse(world, *words)
+    assert words == RESTORE or "Keep its data on one claim" in refuse(world, *words)
     world.annotate(DB, **{"hamgr.io/pair": "{}"})
     world.kube.patch_merge(DB, {"spec": {"template": {"spec": {"schedulingGates": [{"name": "hamgr.io/adopted"}]}}}})
     assert "docs/pair.md" in refuse(world, *words)
@@ -135,30 +141,34 @@ def read(replicas=0, claim_on="old", reserved=True, pods=(), is_claim_going=Fals
     if is_claim_going:
         claim["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
     reference = {"namespace": "shop", "name": "data"} | ({} if reserved else {"uid": "0"})
-    volume = {"metadata": {"name": "new"}, "spec": {"claimRef": reference}}
+    volume = {
+        "metadata": {"name": "new", "annotations": {ANNOTATION_RESTORED: "night"}},
+        "spec": {"claimRef": reference},
+    }
     return Reading("shop", "data", replicas, True, claim, None, volume, pods, pods)
 
 
-def test_the_claim_goes_only_after_the_server_and_the_reservation():
+def test_the_claim_goes_after_the_reservation_and_before_the_server():
     pod = {"metadata": {"name": "db-1"}, "status": {"phase": "Running"}}
-    assert choose_step(read(replicas=1)) is Step.STOP_SERVER
-    assert choose_step(read(reserved=False)) is Step.RESERVE_VOLUME
-    assert choose_step(read(pods=(pod,))) == "pod db-1 is stopping"
-    assert choose_step(read()) is Step.DELETE_CLAIM
+    assert choose_step(read(replicas=1, reserved=False)) is Step.RESERVE_VOLUME
+    assert choose_step(read(replicas=1, pods=(pod,))) is Step.DELETE_CLAIM
+    assert choose_step(read(replicas=1, pods=(pod,), is_claim_going=True)) is Step.STOP_SERVER
+    assert choose_step(read(pods=(pod,), is_claim_going=True)) == "pod db-1 is stopping"
     assert choose_step(read(claim_on="", pods=(pod,))) == "pod db-1 is stopping"
     assert choose_step(read(claim_on="")) is Step.CREATE_CLAIM
     assert choose_step(read(claim_on="new")) == "Kubernetes is binding claim data"
     assert isinstance(choose_step(read(is_claim_going=True)), str)
 
 
+def test_the_server_runs_on_while_a_snapshot_keeps_the_claim():
+    reading = read(replicas=1)
+    reading.claim["metadata"]["finalizers"] = [SNAPSHOT_SOURCE]
+    assert choose_step(replace(reading, has_unready_snapshots=True)) is Step.DELETE_UNREADY_SNAPSHOTS
+    assert "while a snapshot of it is not ready" in choose_step(reading)
+
+
 def test_a_deleted_workload_is_to_be_applied_without_a_server(world):
     assert "apply its manifest first, with `replicas: 0`" in refuse(world, "restore", "deployment/gone")
-
-
-def test_a_disk_that_is_smaller_than_the_claim_gets_a_warning(world):
-    world.add_volume("small", capacity={"storage": "1Mi"})
-    assert "Do not apply your manifest" in world.run("restore", "deployment/db", "--from=pv/small", "--dry-run")[1]
-    assert "Warning" not in world.run(*RESTORE, "--dry-run")[1]
 
 
 def test_the_last_restore_has_finished_only_once_its_server_is_ready(world):
@@ -178,19 +188,166 @@ def test_a_repeated_command_keeps_the_writes_since_the_interrupted_one(world):
     assert "still has whatever the server has written" in world.run("restore", "deployment/db", "--from=night")[1]
 
 
-@pytest.mark.parametrize(("source", "policy"), [("night", "Delete"), ("deleted", "Retain"), ("pv/kept", "Retain")])
-def test_an_undo_offers_no_erasure_and_deletes_only_an_unused_copy_of_a_snapshot(world, monkeypatch, source, policy):
-    world.add_snapshot("night")
+def record_restore(world, source="night", volume="kept", **more):
+    record = json.loads(Record(source, volume, "present", copy_claim(world.kube.get(CLAIM)), 1).to_text())
+    world.annotate(DB, **{ANNOTATION_RESTORE: json.dumps(record | more)})
+
+
+def test_an_undo_before_the_deletion_leaves_the_server_running_and_keeps_the_copy(world, monkeypatch):
     world.start_server()
-    record = Record(source, "kept", "present", copy_claim(world.kube.get(CLAIM)), 1)
-    world.annotate(DB, **{ANNOTATION_RESTORE: record.to_text()})
+    record_restore(world)
     monkeypatch.setattr("hamgr.cli.restore.swap.has_seen_template", lambda _: True)
     code, text = world.run("restore", "deployment/db", "--from=pv/present", "--yes")
-    assert (code, "restore is undone" in text, "`" in text) == (0, True, False), text
-    assert world.kube.get(PV.path("kept"))["spec"]["persistentVolumeReclaimPolicy"] == policy
+    assert (code, "is not restarted" in text, "restore is undone" in text) == (0, True, True), text
+    assert world.kube.get(PV.path("kept"))["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
 
 
-def test_a_copy_counts_as_used_once_the_claim_has_left_its_old_disk(world):
+def test_an_undo_after_the_deletion_says_that_the_server_restarts(world):
+    world.kube.patch_merge(CLAIM, {"metadata": {"finalizers": ["example.com/hold"]}})
+    world.kube.delete(CLAIM, uid=uid_of(world.kube.get(CLAIM)), grace=0)
+    record_restore(world)
+    assert "The server restarts" in world.run("restore", "deployment/db", "--from=pv/present", "--dry-run")[1]
+
+
+def test_the_undo_of_release_0_9s_restore_waits_for_the_server_that_it_was_stopping(world):
+    world.start_server()
+    world.kube.patch_merge(DB, {"spec": {"replicas": 0}})
+    record_restore(world, erases_replaced=False)
+    code, text = world.run("restore", "deployment/db", "--from=pv/present", "--yes", "--timeout=1s")
+    assert (code, "pod db-1-a is stopping" in text, world.kube.get(DB)["spec"]["replicas"]) == (69, True, 0), text
+
+
+def test_another_source_takes_the_place_of_an_interrupted_restore_whose_disk_is_gone(world):
+    record_restore(world, "pv/gone", "gone")
+    code, text = world.run("restore", "deployment/db")
+    assert (code, "Choose another source" in text, "pv/kept" in text) == (69, True, True)
+    assert "This one takes its place" in world.run(*RESTORE, "--dry-run")[1]
+
+
+@pytest.mark.parametrize("damage", [{"replicas": "1"}, {"claim": {"metadata": {}}}, {"volume": None}])
+def test_a_damaged_record_is_named(world, damage):
+    record_restore(world, **damage)
+    assert "is damaged" in refuse(world)
+
+
+def test_the_question_says_that_passwords_go_back(world):
+    assert "accounts and passwords go back" in world.run(*RESTORE, "--dry-run")[1]
+
+
+def rehearse(world, source="night"):
+    return world.run("restore", "deployment/db", f"--from={source}", "--dry-run")
+
+
+def test_the_dry_run_finds_that_no_node_fits(world):
     world.add_snapshot("night")
-    subject = read_subject(world.kube, "deployment/db", "default")
-    assert not is_unused_copy(world.kube, subject, Record("night", "present", "kept", {}, 1))
+    world.kube.patch_merge(DB, {"spec": {"template": {"spec": {"nodeSelector": {"pool": "removed"}}}}})
+    assert "autoscaler" in refuse(world, "restore", "deployment/db", "--from=night", "--dry-run")
+
+
+def test_the_new_disk_stays_in_its_zone_or_the_question_names_the_other(world):
+    world.add_snapshot("night")
+    world.kube.patch_merge(NODE.path("n1"), {"metadata": {"labels": {ZONE: "a"}}})
+    term = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["b"]}]}
+    world.kube.patch_merge(PV.path("present"), {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
+    assert "the new disk is created in zone a" in rehearse(world)[1]
+
+    world.add(NODE, "n2", READY, {"labels": {ZONE: "b"}}, spec={})
+    world.kube.patch_merge(NODE.path("n2"), {"spec": {"taints": None}})
+    assert "Warning" not in rehearse(world)[1]
+    world.run("restore", "deployment/db", "--from=night", "--yes", "--timeout=1s")
+    assert list(find_staging_claim(world)["metadata"]["annotations"].values()) == ["n2"]
+
+
+def find_staging_claim(world):
+    return world.kube.get(PVC.path(name_staging_claim("data-db"), "default"))
+
+
+def test_a_disk_that_the_cloud_has_refused_is_asked_for_again(world, monkeypatch):
+    world.add_snapshot("night")
+    words = "restore", "deployment/db", "--from=night", "--yes", "--timeout=1s"
+    world.run(*words)
+    before = find_staging_claim(world)["metadata"]["annotations"]
+    world.annotate(PVC.path(name_staging_claim("data-db"), "default"), **dict.fromkeys(before))
+    monkeypatch.setattr("hamgr.cli.restore.preparation._EXPLAIN_EVERY_S", 0)
+    world.run(*words)
+    assert find_staging_claim(world)["metadata"]["annotations"] == before
+
+
+QUOTA = "exceeded quota: q, requested: requests.storage=1Gi, used: requests.storage=1Gi, limited: requests.storage={}"
+
+
+@pytest.mark.parametrize(
+    ("refusal", "code"), [(QUOTA.format("1Gi"), 0), (QUOTA.format("512Mi"), 69), ("a policy demands a label", 69)]
+)
+def test_a_rule_against_the_new_claim_is_found_and_a_full_quota_is_none(world, monkeypatch, refusal, code):
+    post = Kube.post
+
+    def admit(kube, path, body):
+        if path == PVC.collection("default"):
+            raise Forbidden(403, "Forbidden", refusal)
+        return post(kube, path, body)
+
+    monkeypatch.setattr(Kube, "post", admit)
+    monkeypatch.setattr("hamgr.cli.restore.checks._explain_exceeded_quota", lambda *_: "")  # the stand-in has no quotas
+    assert rehearse(world, "pv/kept")[0] == code
+
+
+def test_a_kept_disk_names_its_claim_among_several(world):
+    volumes = world.kube.get(DB)["spec"]["template"]["spec"]["volumes"]
+    more = {"name": "dumps", "persistentVolumeClaim": {"claimName": "dumps"}}
+    world.kube.patch_merge(DB, {"spec": {"template": {"spec": {"volumes": [*volumes, more]}}}})
+    world.add_volume("old-dumps", claim="dumps")
+    world.add_volume("foreign", claim="other")
+    assert "Claim default/data-db gets the data of pv/kept" in rehearse(world, "pv/kept")[1]
+    assert "Claim default/dumps gets the data of pv/old-dumps" in rehearse(world, "pv/old-dumps")[1]
+    assert "pvc/data-db, pvc/dumps" in rehearse(world, "pv/foreign")[1]
+    assert all(each in world.run("restore", "deployment/db")[1] for each in ("pv/kept", "pv/old-dumps"))
+
+
+def test_a_set_is_not_scaled_down_if_that_deletes_its_other_claim(world):
+    workload = make_stateful_set("set", 1)[-1]
+    workload["spec"]["volumeClaimTemplates"].append(make_claim("logs"))
+    workload["spec"]["persistentVolumeClaimRetentionPolicy"] = {"whenScaled": "Delete"}
+    world.kube.post(STATEFUL_SET.collection("default"), workload)
+    world.add_volume("of-set", claim="data-set-0")
+    assert "would delete claim logs-set-0" in refuse(world, "restore", "statefulset/set", "--from=pv/of-set", "--yes")
+
+
+def test_a_disk_without_a_class_is_restored_by_another_class_or_snapshot_warns(world):
+    world.add_snapshot("night")
+    fast = world.kube.get(STORAGE_CLASS.path("fast"))
+    world.kube.delete(STORAGE_CLASS.path("fast"), uid=uid_of(fast), grace=0)
+    assert (
+        "could not go back to a snapshot: no StorageClass" in world.run("snapshot", "deployment/db", "--timeout=1s")[1]
+    )
+    world.add(STORAGE_CLASS, "other", provisioner=fast["provisioner"])
+    code, text = rehearse(world)
+    assert (code, "StorageClass other does" in text) == (0, True), text
+
+
+def test_an_imported_snapshot_is_listed_as_the_claims_own(world):
+    world.add_snapshot("night", **{"hamgr.io/snapshot-of": "elsewhere/deployment/db"})
+    source = {"persistentVolumeClaimName": None, "volumeSnapshotContentName": "retained"}
+    world.kube.patch_merge(VOLUME_SNAPSHOT.path("night", "default"), {"spec": {"source": source}})
+    assert "night" in world.run("snapshot", "list", "deployment/db")[1]
+    assert "an imported snapshot" in world.run("restore", "deployment/db")[1]
+    assert "Warning" not in rehearse(world)[1]
+
+
+def test_the_list_says_which_disk_each_choice_comes_from(world):
+    world.add_snapshot("empty", **{"hamgr.io/source-volume": "present"})
+    world.add_snapshot("good", **{"hamgr.io/source-volume": "kept"})
+    rows = {line.split()[0]: line for line in world.run("restore", "deployment/db")[1].splitlines() if line}
+    assert ("the present one" in rows["empty"], "an earlier one, pv/kept" in rows["good"]) == (True, True)
+
+
+@pytest.mark.parametrize(("origin", "code"), [("scheduled", 0), ("manual", 69)])
+def test_only_a_scheduled_snapshot_that_is_not_ready_gives_way(world, origin, code):
+    world.add_snapshot("refused")
+    path = VOLUME_SNAPSHOT.path("refused", "default")
+    world.kube.patch_merge(path, {"metadata": {"labels": {"hamgr.io/snapshot": origin}}})
+    world.kube.patch_merge(f"{path}/status", {"status": {"readyToUse": False}})
+    world.kube.patch_merge(CLAIM, {"metadata": {"finalizers": [SNAPSHOT_SOURCE]}})
+    assert (rehearse(world, "pv/kept")[0], len(world.list_snapshots())) == (code, 1)
+    world.run(*RESTORE, "--yes", "--timeout=1s")
+    assert len(world.list_snapshots()) == bool(code)

@@ -41,15 +41,13 @@ def run_test(world, monkeypatch):
     return run
 
 
-def test_each_verdict_replaces_the_earlier_one(world, run_test):
-    code, text, snapshot = run_test({"terminated": {"exitCode": 1, "message": "InnoDB: corrupt"}})
-    assert (code, "InnoDB: corrupt" in text, snapshot.tested, snapshot.test_seconds) == (1, True, "", "")
-    assert ", failed" in world.run("snapshot", "list", "deployment/db")[1]
-    assert "whose test failed" in world.run("restore", "deployment/db")[1]
-    assert "did not start on this snapshot" in world.run("restore", "deployment/db", "--from=night", "--dry-run")[1]
+def test_only_a_success_is_recorded_and_a_failure_prints_the_log(world, run_test):
+    before = world.list_snapshots()
+    code, text, _ = run_test({"terminated": {"exitCode": 1, "message": "InnoDB: corrupt"}})
+    assert (code, "InnoDB: corrupt" in text, world.list_snapshots()) == (1, True, before)
 
-    code, text, snapshot = run_test({"terminated": {"exitCode": 0}})
-    assert (code, snapshot.tested > EARLIER, snapshot.test_failed) == (0, True, "")
+    code, _, snapshot = run_test({"terminated": {"exitCode": 0}})
+    assert (code, snapshot.tested > EARLIER) == (0, True)
 
 
 @pytest.mark.parametrize(
@@ -63,7 +61,7 @@ def test_each_verdict_replaces_the_earlier_one(world, run_test):
 )
 def test_a_test_that_could_not_run_is_no_verdict(run_test, state, said):
     code, text, snapshot = run_test(state)
-    assert (code, said in text, snapshot.tested, snapshot.test_failed) == (69, True, EARLIER, ""), text
+    assert (code, said in text, snapshot.tested) == (69, True, EARLIER), text
 
 
 def test_clean_removes_what_a_killed_test_has_left_and_spares_a_trial(world, monkeypatch):

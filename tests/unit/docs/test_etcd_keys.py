@@ -19,6 +19,7 @@ WHOLE_KEYS = {
     "protected",
     "reached",
     "reminded",
+    "schedules",
     "snapshots",
     "status",
     "stopped",

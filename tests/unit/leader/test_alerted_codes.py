@@ -15,7 +15,7 @@ DB = "default/deployment/db"
 # Their watchers look for themselves. test_notifier.py has a story for each.
 WATCHED = """
     disk-filling disk-low disk-full claim-lost claim-replaced snapshot-failed snapshot-late dump-failed dump-overdue
-    start-impossible replica
+    start-impossible replica restore-unfinished snapshot-schedule-lost
 """
 SILENT = {
     "an outage or a failed action has sent its own message": """

@@ -1,11 +1,13 @@
 """A protected claim that vanishes or gets another disk is reported, and the ordinary ways to replace one are not."""
 
+import json
+
 import pytest
 from fixtures.disk_world import CLAIM, DB, DiskWorld
 
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.kube.objects import DEPLOYMENT, LABEL_TRIAL, PV, PVC
-from hamgr.kube.reclaim import ANNOTATION_RESTORE, ANNOTATION_RESTORED
+from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORE, ANNOTATION_RESTORED
 from hamgr.leader.disks.claims import REMEMBER_S
 
 RESTORE = f"`kubectl hamgr restore {DB} --from pv/a`"
@@ -28,7 +30,7 @@ def test_a_deleted_manifest_and_its_return_are_each_told_once_across_leaders(wor
     delete_manifest(world)
     ((task, level, text),) = world.run()
     assert (task, level, world.codes) == ("claim_lost", "error", ["claim-lost"])
-    assert f"apply the manifest again, and run {RESTORE}" in text
+    assert f"apply the manifest with `replicas: 0`, and run {RESTORE}" in text
     world.catalog.missing = []
     world.lead()
     assert (world.run(), world.codes) == ([], ["claim-lost"])
@@ -85,18 +87,41 @@ def test_an_erased_disk_is_a_notice_for_a_day_and_a_warning_once_an_empty_one_fo
     )
 
 
-def test_a_restore_raises_nothing_and_says_how_to_finish_it(world):
-    world.apply_workload(annotations={ANNOTATION_RESTORE: "{}"})
+def begin_restore(world):
+    world.apply_workload(annotations={ANNOTATION_RESTORE: json.dumps({"claim": {"metadata": {"name": CLAIM}}})})
     world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
     world.cache.remove(PVC, CLAIM)
-    assert (world.run(600), world.codes) == ([], ["restoring"])
-    assert f"stopped for a restore. If that command was interrupted, `kubectl hamgr restore {DB}`" in str(world.status)
-    stopped = StatusDoc("test", protected=(WorkloadStatus(DB),)).with_more([Finding("unfenceable", "", resource=DB)])
-    assert world.watch.add_to(stopped).found == ()
 
+
+def test_a_restore_is_a_warning_after_90_s_whoever_leads_and_hides_no_other(world):
+    begin_restore(world)
+    assert (world.run(80), world.codes) == ([], ["restoring"])
+    world.lead()
+    ((task, _, text),) = world.run(30)
+    assert (task, world.codes) == ("restore_unfinished", ["restore-unfinished"])
+    assert f"it is stopped. If that command was interrupted, run `kubectl hamgr restore {DB}`" in text
+    stopped = StatusDoc("test", protected=(WorkloadStatus(DB),)).with_more([Finding("unfenceable", "", resource=DB)])
+    assert len(world.watch.add_to(stopped).found) == 1
+
+
+def test_a_disk_that_nobody_chose_is_critical_during_a_restore_too(world):
+    begin_restore(world)
+    world.bind("empty")
+    assert world.list_tasks() == ["claim_replaced"]
+    assert [(each.code, each.severity) for each in world.status.findings] == [("claim-replaced", "critical")]
+
+
+def test_a_restore_is_one_message_and_one_row(world):
+    begin_restore(world)
+    world.run()
+    world.bind("b", annotations={ANNOTATION_RESTORED: "night", ANNOTATION_DATA_AS_OF: "2027-01-01T03:00:00Z"})
     world.apply_workload()
-    world.bind("b", annotations={ANNOTATION_RESTORED: "snapshot"})
-    assert (world.run(), world.codes) == ([], [])
+    world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
+    outcome = "restored from night, as of 2027-01-01 03:00:00 UTC; later writes stayed on pv/a"
+    assert (world.run(), world.codes) == ([("restored", "info", f"{DB} was {outcome}")], [])
+    assert [each.cause for each in world.watch.downtimes] == [outcome]
+    world.lead()
+    assert (world.run(9000, 100), list(world.watch.downtimes)) == ([], [])
     world.bind("c")
     assert "--from pv/b`" in world.run()[0][2]
 

@@ -21,6 +21,7 @@ from hamgr.api.incident import text_of
 from hamgr.api.status import Finding, NodeStatus, StatusDoc, WorkloadStatus
 from hamgr.cib import history
 from hamgr.cib.ocf import ExecStatus, Ocf
+from hamgr.kube.objects import DEPLOYMENT
 from hamgr.leader.alerting.notifier import RETRY_S
 from hamgr.leader.alerting.watchers import OF_THE_STATUS
 from hamgr.resources.executor.operations import OpResult
@@ -110,6 +111,19 @@ def of_claims(request):
     return story
 
 
+def of_restores(request):
+    def begin(world):
+        world.apply_workload(annotations={"hamgr.io/restore": '{"claim": {"metadata": {"name": "data-db"}}}'})
+
+    def end(world):
+        world.apply_workload(annotations={})
+        world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
+
+    story = of_disks(request, begin, end, "restore_unfinished", "restore_ok")
+    story.warns_after_s = 120
+    return story
+
+
 def of_snapshots(request):
     opened = open_world(request.getfixturevalue("tmp_path"), request.getfixturevalue("capsys"))
     world = ScheduleWorld(opened.__enter__())
@@ -120,6 +134,19 @@ def of_snapshots(request):
     old = {"snapshots": {DB: "snapshot-failed"}}
     tasks = "snapshot_failed", "snapshot_ok"
     return Story(world.chat, world.look, world.restart, partial(keep, "0"), partial(keep, "1"), *tasks, old=old)
+
+
+def of_lost_schedules(request):
+    story = of_snapshots(request)
+    world = story.wait.__self__
+
+    def wait(seconds):
+        world.look(seconds / 2)
+        world.look(seconds / 2)
+
+    every = partial(world.annotate, "every")
+    tasks = "snapshot_schedule_lost", "snapshot_ok"
+    return Story(world.chat, wait, world.restart, partial(every, None), partial(every, "24h"), *tasks)
 
 
 def of_dumps(_request):
@@ -195,7 +222,9 @@ STORIES = {
     ),
     "space": of_space,
     "claims": of_claims,
+    "restores": of_restores,
     "snapshots": of_snapshots,
+    "lost schedules": of_lost_schedules,
     "dumps": of_dumps,
     "refused starts": of_refused_starts,
 }

@@ -77,6 +77,18 @@ def world():
     return World()
 
 
+@pytest.mark.parametrize(
+    ("restored", "policy", "is_refused"),
+    [("data-db", "Retain", False), ("data-db", "Delete", True), ("logs", "Retain", True)],
+)
+def test_a_deleted_claim_is_fenced_only_in_its_own_restore_and_with_retain(world, restored, policy, is_refused):
+    world.claim["metadata"]["deletionTimestamp"] = "now"
+    world.pv["spec"]["persistentVolumeReclaimPolicy"] = policy
+    record = f'{{"claim": {{"metadata": {{"name": "{restored}"}}}}}}'
+    world.deployment["metadata"]["annotations"] = {"hamgr.io/restore": record}
+    assert ("is being deleted" in world.list_obstacles()) == is_refused
+
+
 REFUSED = {
     "tolerates the taint": lambda w: w.pod["spec"].update(tolerations=[{"operator": "Exists"}]),
     "sets nodeName": lambda w: w.template.update(nodeName="n1"),

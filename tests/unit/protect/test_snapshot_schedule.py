@@ -84,7 +84,7 @@ def test_a_failure_sends_one_alert_across_leaders_and_one_all_clear(leader):
     leader.finish(readyToUse=False, error={"message": "LimitExceeded"})
     leader.look()
     assert leader.alerts == []
-    leader.look(120)
+    leader.look(720)
     assert "LimitExceeded" in leader.keeper.findings[0].text
     leader.restart()
     leader.look(HOUR)
@@ -104,11 +104,19 @@ def test_a_workload_that_is_down_gets_none_and_is_late_unless_it_is_stopped(lead
     assert (leader.keeper.findings, leader.alerts) == ((), ["snapshot_late"])
 
 
-@pytest.mark.parametrize(("value", "taken"), [("{}", 0), ("", 1)])
+@pytest.mark.parametrize(("value", "taken"), [('{"claim": {"metadata": {"name": "data-db"}}}', 0), ("", 1)])
 def test_none_is_taken_during_a_restore(leader, value, taken):
     leader.world.annotate(DB, **{"hamgr.io/restore": value})
     leader.look()
     assert len(leader.world.list_snapshots()) == taken
+
+
+def test_an_unfinished_restore_does_not_hide_that_the_schedule_is_late(leader):
+    leader.look()
+    leader.finish()
+    leader.world.annotate(DB, **{"hamgr.io/restore": '{"claim": {"metadata": {"name": "data-db"}}}'})
+    leader.look(31 * HOUR)
+    assert "none is taken while its restore is unfinished" in leader.keeper.findings[0].text
 
 
 @pytest.mark.parametrize(("key", "value"), [("every", "daily"), ("every", "0h"), ("keep", "0"), ("class", "other")])
