@@ -167,6 +167,14 @@ simulate: setup ## N (5000) schedules against a model of Kubernetes, without roo
 simulate-compare: setup-real ## play a dozen scenarios on the model and on a real Kubernetes, and compare hamgr's requests
 	tools/test-real -s --tb=short tests/real/test_protect_campaign.py -k same_requests $(PYTEST_ARGS)
 
+.PHONY: campaign-restore
+campaign-restore: $(SETUP_BACK_END) ## N (500) interrupted restores on the model of Kubernetes (FIRST=123 N=1 repeats one; KUBERNETES=real plays 30 on a real one)
+ifeq ($(KUBERNETES),real)
+	HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -s --tb=short tests/real/test_restores.py -k schedules $(PYTEST_ARGS)
+else
+	@PYTHONPATH=tests $(BIN)/python -m simulation.restores $(or $(FIRST),1)+$(or $(N),500) $(SIMULATE_ARGS)
+endif
+
 campaign-protected-bugs: setup-real ## check that the protected campaign finds two bugs of an earlier release, and two planted ones (BUG=released or planted)
 	@$(BIN)/python -m hamgr_sandbox.campaign.protected_bugs $(BUG)
 
