@@ -9,10 +9,10 @@ from pathlib import Path
 SCENARIOS = Path(__file__).with_name("scenarios")
 
 
-def simulate(*arguments, source=None):
+def simulate(*arguments, source=None, program="simulation"):
     """Return each schedule's result as a dict. source: a folder with another version of hamgr."""
     path = os.pathsep.join(map(str, filter(None, (source, Path(__file__).parents[1]))))
-    command = [sys.executable, "-P", "-m", "simulation", "--json", *map(str, arguments)]
+    command = [sys.executable, "-P", "-m", program, "--json", *map(str, arguments)]
     done = subprocess.run(command, env=os.environ | {"PYTHONPATH": path}, capture_output=True, text=True, check=False)
     assert "schedules are clean" in done.stderr, done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]

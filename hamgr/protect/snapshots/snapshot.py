@@ -170,7 +170,9 @@ def choose_class(classes: Sequence[Obj], pv: Obj, wanted: str) -> Obj:
         chosen = [each for each in fitting if annotations_of(each).get(_DEFAULT_CLASS) == "true"] or fitting
     if len(chosen) != 1:
         problem = (
-            f"no VolumeSnapshotClass {wanted}" if wanted else "several VolumeSnapshotClasses, and no single default"
+            f"no VolumeSnapshotClass {wanted[:253]}"
+            if wanted
+            else "several VolumeSnapshotClasses, and no single default"
         )
         raise SnapshotError(
             f"the driver {driver} has {problem}. Choose with --class: {', '.join(map(name_of, fitting))}"
