@@ -235,7 +235,7 @@ def test_each_interruption_is_finished_or_undone_although_the_manifest_is_applie
         assert old in cluster.list_volumes()
         for volume in cluster.request("get", PV.collection())["items"]:
             if name_of(volume) not in volumes and volume["spec"]["claimRef"]["name"] == "mariadb-data":
-                assert annotations_of(volume).get("hamgr.io/restored") == taken, "the claim has got an empty disk"
+                assert annotations_of(volume).get("hamgr.io/from-snapshot") == taken, "the claim has got an empty disk"
         assert len(list(filter(is_ready, cluster.pods()))) == 1
     assert step > 8
     assert "hamgr.io/restore" not in annotations_of(cluster.request("get", DEPLOYMENT.path("mariadb", "shop")))

@@ -144,9 +144,7 @@ class RestoreWatch:
             code, state = RESTORING, f"{name} is {'stopped for a restore' if is_stopped else 'being restored'}"
         else:
             code = RESTORE_UNFINISHED
-            state = (
-                f"the restore of {name} is unfinished, so {'it is stopped' if is_stopped else 'it gets no snapshots'}"
-            )
+            state = f"the restore of {name} is unfinished{', and it is stopped' if is_stopped else ''}"
         advice = (
             f"If that command was interrupted, run {spell_restore(name)}: it offers to finish, and says how to undo"
         )
