@@ -216,9 +216,11 @@ def _begin(kube: Kube, subject: Subject, earlier: Record | None, options: _Optio
 def _check_again(kube: Kube, before: Subject, options: _Options) -> Subject:
     """The question and the new disk may have taken long."""
     subject = read_claim(kube, read_workload(kube, before.id, "")[0], before.claim_name)
-    # A claim that was being deleted may be gone by now.
-    has_other_disk = subject.volume is not None and uid_of(subject.volume) != (before.volume and uid_of(before.volume))
-    if has_other_disk or not uses_claim(subject.workload, subject.claim_name):
+    # A claim that was being deleted may be gone by now, and one that had just been applied may have its first disk.
+    is_same_claim = subject.claim is None or (
+        before.claim is not None and uid_of(subject.claim) == uid_of(before.claim)
+    )
+    if not is_same_claim or not uses_claim(subject.workload, subject.claim_name):
         raise OvertakenError("its claim has changed since the question")
     if read_record(subject.workload.obj) != read_record(before.workload.obj):
         raise OvertakenError("another restore of it has begun or ended since the question")

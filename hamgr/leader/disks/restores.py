@@ -39,6 +39,7 @@ class Restore:
     ended: float = 0.0
     volume: str = ""
     outcome: str = ""
+    has_new_outcome: bool = False  # which the year's record still lacks
 
 
 class RestoreWatch:
@@ -75,10 +76,14 @@ class RestoreWatch:
                 records[key] = Restore(claims[key].workload if key in claims else workload, now)
         for key in before.keys() & claims.keys():
             running = records[key] if key in records and not records[key].ended else None
-            if outcome := self._describe_swap(before[key], claims[key], is_known=running is not None):
-                running = running or Restore(claims[key].workload, unchanged_at)
-                down_since = running.down_since or self._find_stop(key, running, was_lost=bool(before[key].lost))
-                records[key] = replace(running, down_since=down_since, volume=outcome[0], outcome=outcome[1])
+            if (swap := self._describe_swap(before[key], claims[key], is_known=running is not None)) is None:
+                continue
+            running = running or Restore(claims[key].workload, unchanged_at)
+            if running.has_new_outcome:  # no server has started on the last restore's disk
+                self._add_downtime(running, now)
+                running = replace(running, down_since=now)
+            since = running.down_since or self._find_stop(key, running, was_lost=bool(before[key].lost))
+            records[key] = replace(running, down_since=since, volume=swap[0], outcome=swap[1], has_new_outcome=True)
         for key, restore in records.items():
             if not restore.ended:
                 records[key] = self._follow(key, restore, claims.get(key), now)
@@ -124,14 +129,20 @@ class RestoreWatch:
         is_serving = key in self._serving
         if claim is not None and not is_serving and not restore.down_since:
             restore = replace(restore, down_since=self._find_stop(key, restore, was_lost=bool(claim.lost)))
-        workload = self._catalog.find_workload(restore.workload)
-        if key in self.recorded or (workload is not None and workload.replicas and not is_serving):
+        workload, is_recorded = self._catalog.find_workload(restore.workload), key in self.recorded
+        if not is_serving and (is_recorded or (workload is not None and workload.replicas)):
             return restore
-        if restore.down_since and (restore.outcome or is_serving):
-            verdict = DataVerdict.RESTORED if restore.outcome else DataVerdict.UNRECORDED
-            since, cause = round(min(restore.down_since, now), 3), restore.outcome or "a restore that was undone"
-            self.downtimes.append(Downtime(restore.workload, since, round(now, 3), True, True, str(verdict), cause))
-        return replace(restore, ended=now)
+        if restore.down_since and (restore.has_new_outcome or is_serving):
+            self._add_downtime(restore, now)
+        # With an applied manifest, a server may run for days while the record stays.
+        return replace(restore, down_since=0.0, has_new_outcome=False, ended=0.0 if is_recorded else now)
+
+    def _add_downtime(self, restore: Restore, now: float) -> None:
+        verdict, cause = DataVerdict.UNRECORDED, "an interrupted restore"
+        if restore.has_new_outcome:
+            verdict, cause = DataVerdict.RESTORED, restore.outcome
+        since = round(min(restore.down_since, now), 3)
+        self.downtimes.append(Downtime(restore.workload, since, round(now, 3), True, True, str(verdict), cause))
 
     def list_findings(self, now: float) -> Iterator[Finding]:
         for key in sorted(self.recorded.keys() & self.records.keys()):

@@ -126,6 +126,21 @@ def test_a_restore_is_one_message_and_one_row(world):
     assert "--from pv/b`" in world.run()[0][2]
 
 
+def test_a_restore_whose_server_never_started_keeps_its_row_when_it_is_undone(world):
+    for volume, source in (("b", "night"), ("a", "pv/a")):
+        begin_restore(world)
+        world.run()
+        world.bind(volume, annotations={ANNOTATION_RESTORED: source})
+        world.run()
+    world.apply_workload()
+    world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
+    world.run()
+    assert [each.cause.partition(";")[0] for each in world.watch.downtimes] == [
+        "restored from night",
+        "restored from pv/a",
+    ]
+
+
 def test_the_same_disk_under_another_volume_is_no_change(world):
     world.bind("renamed")
     world.cache.change(PV, "renamed", spec={"csi": world.cache.find(PV, "a")["spec"]["csi"]})
