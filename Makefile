@@ -50,13 +50,18 @@ endef
 test: setup-tests lint ## lint, types, layers, unit tests, a test of each guarantee, and one real failover
 	$(call run_tests,$(QUICK)) exit $$failed
 
-test-extended: setup-tests ## what CI runs besides: the simulation, the chart, the scheduler, and the other tests on real servers
+.PHONY: setup-buckets
+setup-buckets:
+	@tools/conda-program rclone rclone=1.73.3 rclone >/dev/null
+	@tools/conda-program minio minio-server minio >/dev/null
+
+test-extended: setup-tests setup-buckets ## what CI runs besides: the simulation, the chart, the scheduler, and the other tests on real servers
 	$(call run_tests,$(EXTENDED)) exit $$failed
 
 test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds
+test-long: setup-buckets setup-local-examples setup-drivers ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup buildah:buildah mmdebstrap:mmdebstrap update-ca-certificates:ca-certificates
 	@tools/setup-servers
@@ -64,8 +69,9 @@ test-long: setup-local-examples setup-drivers ## weekly in CI: the Debian packag
 
 .PHONY: test-release
 PART = tests/incidents tests/real
-test-release: setup-real ## weekly in CI: the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
+test-release: setup-real setup-buckets ## weekly in CI: the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
 	@tools/setup git:git redis-server:redis-server redis-cli:redis-tools
+	@tools/setup-servers
 	@tools/conda-program helm kubernetes-helm=3.19 helm3 >/dev/null
 	failed=0; \
 	$(if $(filter tests/incidents%,$(PART)),$(SIDE_BY_SIDE) -n 2 --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
@@ -222,13 +228,17 @@ bench-cloud: setup-real bench-setup ## host crashes under the README's install, 
 bench-setup: setup
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --no-build-isolation -r bench/requirements.lock
 
-bench-short: setup-real setup-classic bench-setup ## weekly in CI: each benchmark at its smallest size, to show that it runs (root; BENCH="commands planner": only these)
+bench-short: setup-buckets setup-real setup-classic bench-setup ## weekly in CI: each benchmark at its smallest size, to show that it runs (root; BENCH="commands planner": only these)
 	@tools/setup git:git sysbench:sysbench corosync:corosync pacemakerd:pacemaker
 	$(BIN)/python bench/short_runs.py $(BENCH)
 
 .PHONY: bench-commands
 bench-commands: setup-real ## time status, doctor and other commands, and the idle leader, with 1 and 1,000 workloads (root; about 20 minutes)
 	@$(BIN)/python bench/commands.py $(BENCH_ARGS)
+
+.PHONY: bench-dumps
+bench-dumps: setup ## time the printed dump and load beside the bare tools, with 100 MB and 1 GB (BENCH_ARGS=--help)
+	@PYTHONPATH=tests $(BIN)/python bench/dumps.py $(BENCH_ARGS)
 
 .PHONY: bench-resets
 bench-resets: setup ## the resetter's idle cost, and its time for 5,000 connections among 100,000 (root; one minute)

@@ -17,6 +17,7 @@ SHORT_RUNS = {
     "commands": "commands.py --workloads 20 --nodes 3 --pods 10 --runs 1 --seconds 2",
     "comparison": "comparison.py --tables 5 --rows 1000 --windows 2",
     "disk_flush": "disk_flush.py --rounds 1 --seconds 0.2",
+    "dumps": "dumps.py --megabytes 2",
     "false_alarms": "false_alarms.py 0.01",
     "large_cluster": "large_cluster.py --workloads 10 --nodes 5 --pods 10 --seconds 4",
     "many_databases": "many_databases.py 2",

@@ -18,6 +18,7 @@ _OBSTACLES = {
     **{f"{name}_FILE": "names a file that is in no mounted Secret or ConfigMap" for name in _ROOT},
 }
 CHECK_ACCOUNT = "The template must give the account's current password, and the account must accept remote logins"
+_NO_PASSWORD = "hamgr finds no password for root in the template"
 _GIVE_PASSWORD = (
     "Put root's current password into a Secret, and pass it to the server's container as MARIADB_ROOT_PASSWORD. That "
     "restarts the server, and changes no account. Root must accept remote logins"
@@ -58,9 +59,13 @@ def explain_refused_root(pod: Obj, read: ReadKey) -> str:
         return origin + CHECK_ACCOUNT
     if forbidden:
         return f"hamgrd may not read {_name_holder(forbidden[0])}, which may have root's password. Give it that right"
+    return explain_unknown_root(pod, read) or f"{_NO_PASSWORD}. {_GIVE_PASSWORD}"
+
+
+def explain_unknown_root(pod: Obj, read: ReadKey) -> str:
+    """Return the cause and the remedy if the template shows that root has a password, but does not give it."""
     variable = find_set_variable(pod, list(_OBSTACLES), read)
-    cause = f": {variable} {_OBSTACLES[variable]}" if variable else ""
-    return f"hamgr finds no password for root in the template{cause}. {_GIVE_PASSWORD}"
+    return f"{_NO_PASSWORD}: {variable} {_OBSTACLES[variable]}. {_GIVE_PASSWORD}" if variable else ""
 
 
 def _name_holder(source: PasswordSource) -> str:

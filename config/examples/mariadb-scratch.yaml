@@ -1,6 +1,6 @@
-# A scratch server that takes deployment/mariadb back to an earlier moment, from a dump and the binary logs.
-# It listens only inside its pod, and changes nothing in the pair. Its node needs room for the whole database.
-# Printed by `hamgr manifest scratch deployment/mariadb -n shop` (docs/pair.md).
+# A scratch server for the dumps of deployment/mariadb.
+# It listens only inside its pod, and changes nothing in production. Its node needs room for the database.
+# Printed by `hamgr manifest scratch deployment/mariadb -n shop` (docs/keep-the-data.md).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -12,7 +12,7 @@ data:
     set -euo pipefail
     fail() { echo "$*" >&2; exit 1; }
     sql() { mariadb --user=root "$@"; }
-    last=${1-} host=${2:-$PAIR_HOST}
+    last=${1-} host=${2:-$DB_HOST}
     [[ $last =~ ^[0-9]+-[0-9]+-[0-9]+$ ]] || fail "Name a GTID, such as 0-1-4711."
 
     dump=
@@ -27,13 +27,13 @@ data:
     echo "Loading $dump"
     zcat "$dump" | sql --max-allowed-packet=1G
 
-    password=${PAIR_PASSWORD-}
-    [[ -z ${PAIR_PASSWORD_IS_FILE-} ]] || password=$(printf %s "$password") # the image drops a file's last newline
+    password=${DB_PASSWORD-}
+    [[ -z ${DB_PASSWORD_IS_FILE-} ]] || password=$(printf %s "$password") # the image drops a file's last newline
     password=${password//\\/\\\\}
     password=${password//\'/\'\'}
     sql <<END
     SET GLOBAL gtid_slave_pos = '$first';
-    CHANGE MASTER TO master_host = '$host', master_port = $PAIR_PORT, master_user = '$PAIR_USER',
+    CHANGE MASTER TO master_host = '$host', master_port = $DB_PORT, master_user = '$DB_USER',
         master_password = '$password', master_ssl = 1, master_use_gtid = slave_pos;
     START SLAVE UNTIL master_gtid_pos = '$last';
     END
@@ -62,13 +62,13 @@ spec:
   - name: mariadb
     image: mariadb:10.11
     env:
-    - name: PAIR_HOST
+    - name: DB_HOST
       value: mariadb
-    - name: PAIR_PORT
+    - name: DB_PORT
       value: '3306'
-    - name: PAIR_USER
+    - name: DB_USER
       value: root
-    - name: PAIR_PASSWORD
+    - name: DB_PASSWORD
       valueFrom:
         secretKeyRef:
           name: mariadb
@@ -88,6 +88,7 @@ spec:
     - --replicate-wild-ignore-table=hamgr.%
     - --max-allowed-packet=1G
     - --innodb-flush-log-at-trx-commit=0
+    - --event-scheduler=DISABLED
     readinessProbe:
       exec:
         command:
@@ -98,11 +99,6 @@ spec:
       periodSeconds: 2
       timeoutSeconds: 5
     volumeMounts:
-    - name: dumps
-      mountPath: /dumps
-      readOnly: true
-    - name: scripts
-      mountPath: /scripts
     - name: data
       mountPath: /var/lib/mysql
     - name: run
@@ -111,6 +107,11 @@ spec:
       mountPath: /tmp
     - name: no-scripts
       mountPath: /docker-entrypoint-initdb.d
+    - name: dumps
+      mountPath: /dumps
+      readOnly: true
+    - name: scripts
+      mountPath: /scripts
   volumes:
   - name: dumps
     persistentVolumeClaim:

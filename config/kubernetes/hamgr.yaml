@@ -677,7 +677,7 @@ rules:
   - apiGroups: [""]
     resources: [services]
     verbs: [patch]
-  # To warn when the dump of a pair fails or is overdue.
+  # To warn when the dump of a database fails or is overdue.
   - apiGroups: [batch]
     resources: [cronjobs, jobs]
     verbs: [list]

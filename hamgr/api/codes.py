@@ -22,7 +22,7 @@ DISK_FILLING, DISK_LOW, DISK_FULL, USAGE_UNKNOWN = "disk-filling", "disk-low", "
 CLAIM_LOST, CLAIM_REPLACED, CLAIM_ERASED, RESTORING = "claim-lost", "claim-replaced", "claim-erased", "restoring"
 RESTORE_UNFINISHED = "restore-unfinished"
 SNAPSHOT_FAILED, SNAPSHOT_LATE, SCHEDULE_LOST = "snapshot-failed", "snapshot-late", "snapshot-schedule-lost"
-DUMP_FAILED, DUMP_OVERDUE = "dump-failed", "dump-overdue"
+DUMP_FAILED, DUMP_OVERDUE, DUMPS_UNSEEN = "dump-failed", "dump-overdue", "dumps-unseen"
 # A move frees no space and uses no backup, so these stop no drill or trial.
 IRRELEVANT_TO_DRILLS = (
     DISK_FILLING,
@@ -205,11 +205,11 @@ _NOTICES = """
     commit-sync-unseen commits-unsynced connections-not-reset
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
-    no-disk no-snapshots store-not-restorable autoscaler-copies-taint platform-pod-unlisted
+    no-disk store-not-restorable autoscaler-copies-taint platform-pod-unlisted
     data-directory-unsure image-unpinned old-system-tables old-write-probe probe-ends-start
     etcd-outside etcd-size-unseen node-cannot-flush zone-holds-disk
     claim-erased disk-usage-unknown min-free-invalid restoring
-    dump-suspended dumps-unseen
+    dump-suspended dumps-unseen no-backup no-backup-outside
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

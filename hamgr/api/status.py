@@ -168,6 +168,17 @@ class DiskStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class DumpStatus:
+    """The dumps of a database that has a CronJob from `hamgr manifest dump`."""
+
+    workload: str
+    newest_at: str | None = None
+    is_uploaded: bool | None = False  # whether the newest dump has left the cluster; None: its Job is gone
+    uploaded_at: str | None = None  # of the last upload whose Job is still there
+    has_bucket: bool = False  # the CronJob uploads
+
+
+@dataclass(frozen=True, slots=True)
 class AdoptedWorkload:
     """A workload that `replicate` or `adopt` has turned into resources, with the ids of those."""
 
@@ -443,6 +454,7 @@ class StatusDoc:
     resets_connections: bool = False  # the chart's value resetConnections
     under_systemd: bool = False  # the leader is a service, so the chart's values are no remedy
     disks: tuple[DiskStatus, ...] = ()
+    dumps: tuple[DumpStatus, ...] = ()
 
     @property
     def found(self) -> tuple[Finding, ...]:
@@ -598,6 +610,7 @@ _PARTS: Mapping[type, Mapping[str, type]] = {
         "protected": WorkloadStatus,
         "adopted": AdoptedWorkload,
         "disks": DiskStatus,
+        "dumps": DumpStatus,
     },
 }
 """The documents that a document has in it, by field."""

@@ -16,7 +16,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "release": ("hamgr.cli.release", "release", "Give a workload back to Kubernetes."),
     "replicate": ("hamgr.cli.replicate", "replicate", "Turn a single MariaDB into a pair across two zones."),
     "unreplicate": ("hamgr.cli.unreplicate", "unreplicate", "Turn a pair back into a single database."),
-    "manifest": ("hamgr.cli.manifest.command", "manifest", "Print a pair's nightly dump, or its scratch server."),
+    "manifest": ("hamgr.cli.manifest.command", "manifest", "Print a nightly dump, a load or a scratch server."),
     "use-disk": ("hamgr.cli.use_disk", "use_disk", "Start a single server on one disk of a pair."),
     "post-render": ("hamgr.cli.post_render", "post_render", "Keep a pair through a Helm upgrade."),
     "doctor": ("hamgr.cli.doctor", "doctor", "Check whether a failover would work."),

@@ -89,6 +89,7 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
     yield failed
     yield _collect_lags(document)
     yield from _collect_disks(document)
+    yield from _collect_backups(document)
     wanted = GaugeMetricFamily("hamgr_protected_replicas", "Pods that a protected workload wants.", labels=["workload"])
     ready = GaugeMetricFamily("hamgr_protected_ready", "Its pods that are ready on a live node.", labels=["workload"])
     phases = GaugeMetricFamily(
@@ -144,6 +145,24 @@ def _collect_disks(document: StatusDoc) -> Iterator[GaugeMetricFamily]:
             inodes.add_metric(labels, float(disk.inodes))
             inodes_free.add_metric(labels, float(disk.inodes_free))
     yield from (capacity, available, inodes, inodes_free)
+
+
+def _collect_backups(document: StatusDoc) -> Iterator[GaugeMetricFamily]:
+    def make(name: str, text: str) -> GaugeMetricFamily:
+        return GaugeMetricFamily(name, text, labels=["workload"])
+
+    snapshots = make("hamgr_last_snapshot_seconds", "When its newest snapshot was taken, since the epoch; 0: never.")
+    dumps = make("hamgr_last_dump_seconds", "When its newest dump was written, since the epoch; 0: never.")
+    uploaded = make("hamgr_last_dump_uploaded", "Whether that dump is in a bucket. Absent if unknown.")
+    for workload in document.protected:
+        if workload.snapshots is not None:
+            at = workload.snapshots.newest_at
+            snapshots.add_metric([workload.id], seconds(at) if at else 0.0)
+    for dump in document.dumps:
+        dumps.add_metric([dump.workload], seconds(dump.newest_at) if dump.newest_at else 0.0)
+        if dump.is_uploaded is not None:
+            uploaded.add_metric([dump.workload], float(dump.is_uploaded))
+    yield from (snapshots, dumps, uploaded)
 
 
 def _collect_lags(document: StatusDoc) -> GaugeMetricFamily:

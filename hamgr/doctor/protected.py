@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 
 from hamgr.advice import advise_new_manifest
-from hamgr.api.status import Finding, some_of
+from hamgr.api.status import Finding
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.lenders import find_manager
 from hamgr.doctor.services import check_load_balancer
@@ -23,7 +23,6 @@ from hamgr.kube.objects import (
     SERVICE,
     STATEFUL_SET,
     Obj,
-    annotations_of,
     labels_of,
     listed_in,
     name_of,
@@ -32,7 +31,6 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.volumes import access_modes, claims_of, is_for_one_writer, volumes_as_used
 from hamgr.kube.workloads import LABEL_PROTECT, format_id, is_adopted
-from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.protect.workloads.advice import advise
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload, group_pods
@@ -107,15 +105,6 @@ def find_unprotected(catalog: Catalog, own_namespace: str, refused: Collection[s
         remedy = f"Run `hamgr protect {workload.id.partition('/')[2]} -n {workload.namespace}`"
         remedy = "hamgr cannot protect it yet" if workload.id in refused else remedy
         yield Finding("unprotected", f"{workload.id} stays down if its node dies. {remedy}", resource=workload.id)
-
-
-def find_unscheduled(catalog: Catalog) -> Iterator[Finding]:
-    """Yield one finding for all protected workloads that could have a schedule of snapshots, and have none."""
-    with_disk = (each for each in catalog.list_workloads() if len(each.list_disks(catalog.cache)) == 1)
-    if names := [each.id for each in with_disk if ANNOTATION_EVERY not in annotations_of(each.obj)]:
-        command = f"hamgr snapshot {names[0]} --every 24h"
-        text = f"hamgr takes no snapshots of {some_of(names)}. To have something to go back to: `{command}`"
-        yield Finding("no-snapshots", text)
 
 
 def find_applications(kube: Kube, catalog: Catalog, databases: Iterable[str]) -> Iterator[Finding]:

@@ -40,6 +40,7 @@ from hamgr.leader.alerting.records import ToldRecords
 from hamgr.leader.alerting.watchers import Watchers
 from hamgr.leader.assembly import Past, assemble_leader
 from hamgr.leader.background import Background
+from hamgr.leader.databases import list_databases
 from hamgr.leader.deps import ControllerDeps
 from hamgr.leader.disks import watch as disk_watch
 from hamgr.leader.events import (
@@ -238,8 +239,11 @@ class LeaderSession:
             self._cluster_name, leader.cluster, loop.wake, deps.clock, store, kube, deps.cache, workloads
         )
         background.chores += [self._sets.guard] if self._sets.guard else []
-        if kube is not None:
-            background.chores.append(DumpWatch(kube, lambda: leader.cluster.names.workloads, deps.now))
+        dumps = None
+        if kube is not None and deps.cache is not None:
+            databases = partial(list_databases, leader.cluster, deps.catalog)
+            dumps = DumpWatch(kube, databases, partial(deps.cache.list, POD), deps.now)
+            background.chores.append(dumps)
         self._reporter = Reporter(
             settings,
             deps.store.delay_s,
@@ -266,7 +270,7 @@ class LeaderSession:
             not_parked=self._parking.refusals,
             extend=self._protection.prepare_status if self._protection else None,
             checkup=self._checkup,
-            add_disks=self._disks.add_to if self._disks else None,
+            additions=[each.add_to for each in (self._disks, dumps) if each is not None],
         )
         self._notifier: Notifier | None = None
         if deps.alerts is not None:

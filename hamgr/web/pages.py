@@ -14,7 +14,7 @@ from hamgr.api.status import CRITICAL, StatusDoc, WorkloadStatus, failing, judge
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.events import is_routine_scheduling
 from hamgr.cli.render.adopted import list_views
-from hamgr.cli.render.disks import list_disks, summarize_usage
+from hamgr.cli.render.disks import list_columns, list_disks
 from hamgr.cli.render.incident import list_interrupted, outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
 from hamgr.cli.render.problems import list_short_warnings
@@ -73,7 +73,7 @@ def cluster(doc: StatusDoc, record: Record) -> str:
         rows=rows(doc),
         workload_titles=titles,
         workloads=workloads,
-        usage=summarize_usage(doc),
+        disk_columns=list_columns(doc),
         disks=list(list_disks(doc)),
         readiness=choose_readiness_badges(doc),
         drawing=drawn(doc.transition.actions if doc.transition else ()),

@@ -12,7 +12,7 @@ from itertools import count
 import pymysql
 import pytest
 import yaml
-from fixtures.manual import ROOT, list_commands
+from fixtures.manual import ROOT, list_commands, list_commands_about_dumps
 from fixtures.manual_reader import Reader
 from fixtures.protected_cluster import ProtectedCluster
 from hamgr_sandbox.demo.scenario import CREATE
@@ -128,7 +128,7 @@ def reader(cluster):
 
 
 def test_a_snapshot_under_load_starts_in_a_copy_that_leaves_nothing(cluster, reader):
-    assert "hamgr takes no snapshots of" in cluster.run_plugin("doctor")
+    assert "no regular backup of" in cluster.run_plugin("doctor")
     volumes, server = cluster.list_volumes(), uid_of(cluster.find_user("mariadb-data"))
     with cluster.writing_rows("mariadb"):
         assert "like a power failure" in reader.run(GUIDE, "hamgr snapshot deployment/mariadb -n shop\n")
@@ -146,7 +146,7 @@ def test_the_schedule_takes_one_at_once_and_the_status_shows_it(cluster, reader)
     newest = cluster.list_snapshots()[0]["name"]
     cluster.until(lambda: (shown := cluster.status().protected[0].snapshots) and shown.newest == newest)
     assert re.search(r"LAST SNAPSHOT\n.* \d+ s ago", cluster.run_plugin("status"))
-    assert "takes no snapshots" not in cluster.run_plugin("doctor")
+    assert "no regular backup of" not in cluster.run_plugin("doctor")
 
 
 def test_a_schedule_rotates_its_own_snapshots(cluster):
@@ -298,4 +298,5 @@ def test_a_deleted_namespace_loses_its_snapshots_and_keeps_its_disk(cluster):
 
 
 def test_the_story_has_run_every_command_of_the_guide(reader):
-    assert {each.strip() for each in list_commands(GUIDE)} == reader.executed
+    about_disks = set(list_commands(GUIDE)) - set(list_commands_about_dumps(GUIDE))  # test_dumps.py runs the others
+    assert {each.strip() for each in about_disks} == reader.executed

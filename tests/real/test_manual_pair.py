@@ -216,7 +216,7 @@ def test_a_failed_dump_warns_until_the_next_one_and_the_pair_can_still_fail_over
     create = ("create", "job", SHOP, "--from=cronjob/mariadb-dump")
     job = yaml.safe_load(cluster.kubectl(*create, "wrong-user", "--dry-run=client", "--output=yaml"))
     job["spec"]["backoffLimit"] = 0
-    job["spec"]["template"]["spec"]["containers"][0]["env"].append({"name": "PAIR_USER", "value": "nobody"})
+    job["spec"]["template"]["spec"]["containers"][0]["env"].append({"name": "DB_USER", "value": "nobody"})
     cluster.kubectl("create", SHOP, "--filename=-", stdin=yaml.safe_dump(job))
     cluster.until(lambda: "dump-failed" in list_codes(cluster))
     status = cluster.run_plugin("status", "--output=json")

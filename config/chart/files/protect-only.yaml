@@ -18,6 +18,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [list]
+  # To warn when the dump of a database fails or is overdue.
+  - apiGroups: [batch]
+    resources: [cronjobs, jobs]
+    verbs: [list]
   # Whether the Secrets and ConfigMaps that a replacement needs exist, and have its keys. A fence works without this.
   - apiGroups: [""]
     resources: [secrets, configmaps]

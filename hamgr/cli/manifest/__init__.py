@@ -1,1 +1,1 @@
-"""`hamgr manifest`: the nightly dump of a pair, and the scratch server that restores from it."""
+"""`hamgr manifest`: the nightly dump of a MariaDB, the Job that loads a dump, and a scratch server."""

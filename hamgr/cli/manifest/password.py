@@ -1,4 +1,4 @@
-"""Gives another container the password of a pair's server, from wherever the server gets it. Pure."""
+"""Gives another container a server's password, from wherever the server gets it. Pure."""
 
 import re
 
@@ -7,7 +7,7 @@ from hamgr_agents.passwords import PasswordSource
 from hamgr.kube.expansion import escape_references, resolve_references
 from hamgr.kube.objects import Obj, listed_in
 
-_VARIABLE = "PAIR_PASSWORD"
+_VARIABLE = "DB_PASSWORD"
 _PREFIX = "SERVER_"  # keeps the server's variables from the scratch server's entry point
 _REFERENCE = re.compile(r"\$\$|\$\((?=[^)]+\))")
 

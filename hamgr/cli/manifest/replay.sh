@@ -3,7 +3,7 @@
 set -euo pipefail
 fail() { echo "$*" >&2; exit 1; }
 sql() { mariadb --user=root "$@"; }
-last=${1-} host=${2:-$PAIR_HOST}
+last=${1-} host=${2:-$DB_HOST}
 [[ $last =~ ^[0-9]+-[0-9]+-[0-9]+$ ]] || fail "Name a GTID, such as 0-1-4711."
 
 dump=
@@ -18,13 +18,13 @@ mkdir /tmp/used 2>/dev/null || fail "This server was used already. Delete its po
 echo "Loading $dump"
 zcat "$dump" | sql --max-allowed-packet=1G
 
-password=${PAIR_PASSWORD-}
-[[ -z ${PAIR_PASSWORD_IS_FILE-} ]] || password=$(printf %s "$password") # the image drops a file's last newline
+password=${DB_PASSWORD-}
+[[ -z ${DB_PASSWORD_IS_FILE-} ]] || password=$(printf %s "$password") # the image drops a file's last newline
 password=${password//\\/\\\\}
 password=${password//\'/\'\'}
 sql <<END
 SET GLOBAL gtid_slave_pos = '$first';
-CHANGE MASTER TO master_host = '$host', master_port = $PAIR_PORT, master_user = '$PAIR_USER',
+CHANGE MASTER TO master_host = '$host', master_port = $DB_PORT, master_user = '$DB_USER',
     master_password = '$password', master_ssl = 1, master_use_gtid = slave_pos;
 START SLAVE UNTIL master_gtid_pos = '$last';
 END

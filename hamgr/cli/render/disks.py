@@ -1,4 +1,4 @@
-"""How full the disks are and how old their snapshots, in the status and on the web page. Pure."""
+"""How full the disks are and how old their backups, in the status and on the web page. Pure."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -8,7 +8,17 @@ from hamgr.api.status import StatusDoc
 lazy from hamgr.api.incident import seconds
 lazy from hamgr.api.spans import span
 
-USAGE_TITLE, SNAPSHOT_TITLE = "DISK USED", "LAST SNAPSHOT"
+_PLACES = {True: ", uploaded", False: ", not uploaded", None: ""}
+
+
+def list_columns(status: StatusDoc) -> dict[str, dict[str, str]]:
+    """Return the cells of each workload, by the title of their column. An empty column is left out."""
+    columns = {
+        "DISK USED": summarize_usage(status),
+        "LAST SNAPSHOT": summarize_snapshots(status),
+        "LAST DUMP": summarize_dumps(status),
+    }
+    return {title: cells for title, cells in columns.items() if cells}
 
 
 def summarize_usage(status: StatusDoc) -> dict[str, str]:
@@ -34,13 +44,26 @@ def summarize_snapshots(status: StatusDoc) -> dict[str, str]:
         if workload.snapshots is not None:
             ages[workload.id] = "none of this disk"
             if workload.snapshots.newest_at:
-                age_s = max(round(seconds(status.updated_at) - seconds(workload.snapshots.newest_at)), 0)
-                ages[workload.id] = f"{span(age_s)} ago"
+                ages[workload.id] = _format_age(workload.snapshots.newest_at, status)
     return ages
 
 
+def summarize_dumps(status: StatusDoc) -> dict[str, str]:
+    """Return for each workload with a CronJob the age of its newest dump, and whether that has left the cluster."""
+    cells = {}
+    for dump in status.dumps:
+        cells[dump.workload] = "none yet"
+        if dump.newest_at:
+            cells[dump.workload] = _format_age(dump.newest_at, status) + _PLACES[dump.is_uploaded]
+    return cells
+
+
+def _format_age(at: str, status: StatusDoc) -> str:
+    return f"{span(max(round(seconds(status.updated_at) - seconds(at)), 0))} ago"
+
+
 def list_disks(status: StatusDoc) -> Iterator[str]:
-    """Yield a line for each claim, and one for each schedule of snapshots."""
+    """Yield a line for each claim, and one for each schedule of snapshots or dumps."""
     for disk in status.disks:
         usage = "unknown"
         if disk.capacity_bytes:
@@ -49,3 +72,4 @@ def list_disks(status: StatusDoc) -> Iterator[str]:
             usage = f"{disk.used_percent}% used, {left}{inodes} left"
         yield f"claim {disk.claim} of {disk.workload}: {usage}"
     yield from (f"newest snapshot of {name}: {age}" for name, age in summarize_snapshots(status).items())
+    yield from (f"newest dump of {name}: {age}" for name, age in summarize_dumps(status).items())

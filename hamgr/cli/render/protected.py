@@ -8,7 +8,7 @@ from hamgr.api.status import MOST_OF_A_KIND, FailoverStatus, StatusDoc, Workload
 from hamgr.api.verdict import Verdicts
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.adopted import list_views
-from hamgr.cli.render.disks import SNAPSHOT_TITLE, USAGE_TITLE, summarize_snapshots, summarize_usage
+from hamgr.cli.render.disks import list_columns
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.problems import end_sentence, list_short_warnings
 from hamgr.cli.render.table import table
@@ -64,9 +64,8 @@ def tabulate(status: StatusDoc, zone: tzinfo | None) -> str:
 
 
 def _draw(status: StatusDoc, titles: tuple[str, ...], rows: Iterable[list[str]]) -> str:
-    """The columns about disks come last, so that the others keep their places. An empty one is left out."""
-    columns = {USAGE_TITLE: summarize_usage(status), SNAPSHOT_TITLE: summarize_snapshots(status)}
-    columns = {title: cells for title, cells in columns.items() if cells}
+    """The columns about disks come last, so that the others keep their places."""
+    columns = list_columns(status)
     return table(([*row, *(cells.get(row[0], "-") for cells in columns.values())] for row in rows), (*titles, *columns))
 
 

@@ -107,6 +107,7 @@ class Checkup:
         self.rehearsals: Rehearsals | None = None
         self.labels: LabelWatch | None = None
         previous, tell = _read_status(deps), background.kube_events.tell
+        self._published = previous
         self._events = VerdictEvents(tell, previous)
         self._inherited = [each for each in previous.findings if each.code in _OF_PLACEMENT]
         if (kube := deps.executor_deps.kube) is None or deps.cache is None:
@@ -150,10 +151,12 @@ class Checkup:
             self._rehearsed,
             self._take_view(),
             self.rehearsals.note if self.rehearsals else lambda *_: None,
+            lambda: self._published,
         )
 
     def announce(self, status: StatusDoc) -> None:
         """Create the events for the changed verdicts of a finished status."""
+        self._published = status
         if self._result is not None:
             self._events.note(status, self._result.facts.subjects)
 

@@ -7,7 +7,7 @@ from functools import partial
 
 from hamgr.api.codes import BRIEF
 from hamgr.api.requests import Candidate, CheckProtection, CheckResult, Diagnosis, SingleServer
-from hamgr.api.status import Finding
+from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.ocf import Ocf
 from hamgr.cluster.settings import ControllerSettings
@@ -15,6 +15,7 @@ from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.doctor import needs
+from hamgr.doctor.backups import check_backups
 from hamgr.doctor.candidates import judge_candidates, read_candidate, rehearse_candidate, report_unknowns
 from hamgr.doctor.checks import (
     CHECKS,
@@ -32,7 +33,7 @@ from hamgr.doctor.checks import (
 )
 from hamgr.doctor.facts import Facts, take_survey
 from hamgr.doctor.flushes import FLUSH_CHECK, check_flushes
-from hamgr.doctor.protected import check_labels, find_applications, find_unprotected, find_unscheduled, list_unprotected
+from hamgr.doctor.protected import check_labels, find_applications, find_unprotected, list_unprotected
 from hamgr.doctor.rehearsal import Rehearsal
 from hamgr.doctor.resets import check_resetters
 from hamgr.doctor.subject import Subject, group_by_id
@@ -64,12 +65,14 @@ class Doctor:
         rehearsed: dict[str, tuple[Finding, ...]],
         view: LeaderView,
         on_rehearsed: Callable[[str, tuple[Finding, ...]], None],
+        read_status: Callable[[], StatusDoc],
     ) -> None:
         """on_rehearsed: takes the result for a workload, so that the status agrees with the doctor."""
         self._settings = settings
         self._executor = executor
         self._agents = agents
         self._rehearsed = rehearsed
+        self._read_status = read_status
         self.view = view
         self.on_rehearsed = on_rehearsed
 
@@ -100,8 +103,8 @@ class Doctor:
                 find_applications(kube, catalog, (each.namespace for each in facts.subjects if each.volumes))
             )
             results.append(CheckResult("unprotected workloads", others))
-            if unscheduled := tuple(find_unscheduled(catalog)):
-                results.append(CheckResult("snapshots", unscheduled))
+            if backups := tuple(check_backups(catalog, self._read_status())):
+                results.append(CheckResult("backups", backups))
         return replace(grade_results(results, fails_doctor), servers=tuple(servers), candidates=candidates)
 
     def diagnose_workload(self, file: ClusterFile, order: CheckProtection) -> Diagnosis:

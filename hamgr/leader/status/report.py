@@ -103,10 +103,10 @@ class Reporter:
         not_parked: Callable[[], Mapping[str, str]] = dict,
         extend: Callable[[], Callable[[StatusDoc], StatusDoc]] | None = None,
         checkup: Checkup | None = None,
-        add_disks: Callable[[StatusDoc], StatusDoc] | None = None,
+        additions: Sequence[Callable[[StatusDoc], StatusDoc]] = (),
     ) -> None:
         """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
-        findings of others. extend: as `Protection.prepare_status`. add_disks: `DiskWatch.add_to`."""
+        findings of others. extend: as `Protection.prepare_status`. additions: such as `DiskWatch.add_to`."""
         self._cluster = leader.cluster
         self._cluster_state = leader.cluster_state
         self._transitions = leader.resources.transitions
@@ -138,7 +138,7 @@ class Reporter:
         self._submit = submit
         self._outlook = outlook
         self._checkup = checkup
-        self._add_disks = add_disks
+        self._additions = additions
         self._making: _Making | None = None
         self._writing: Future[None] | None = None
         self._patience = Patience()
@@ -274,8 +274,7 @@ class Reporter:
         if self._checkup is not None:
             is_settled = situation is not None
             steps.append(self._checkup.prepare(is_failing_over=bool(self._fences.running), is_settled=is_settled))
-        if self._add_disks is not None:
-            steps.append(self._add_disks)
+        steps += self._additions
 
         def fill_in() -> StatusDoc:
             return reduce(lambda document, step: step(document), steps, draft.filled_in())

@@ -16,6 +16,7 @@ _KEPT = {  # entries of each list, in the order in which the lists are cut
     "bans": 0,
     "notices": 5,
     "disks": 0,
+    "dumps": 0,
     "warnings": 5,
     "findings": 5,
     "protected": 0,

@@ -230,6 +230,11 @@ def identify_image(reference: str, engine: Engine | None = None) -> Image:
     return Image(engine, version, tuple(own or common), bool(own), has_plain_name, bool(digest))
 
 
+def is_mariadb(reference: str) -> bool:
+    """Return whether the image's name says that it is MariaDB, and not only of MySQL's family."""
+    return identify_image(reference).engine is not None and "mariadb" in _read_last_name(reference)
+
+
 def _read_last_name(reference: str) -> str:
     return reference.rpartition("/")[2].partition(":")[0].partition("@")[0]
 

@@ -15,7 +15,7 @@ from hamgr_sandbox.images.mariadb import find_release
 from hamgr_sandbox.oci.layer import BuildError
 from hamgr_sandbox.oci.recipes import RECIPES, make_mariadb_recipe, make_program_recipe
 from hamgr_sandbox.oci.store import MANIFEST_TYPE, ImageStore
-from hamgr_sandbox.real.tools import find_program
+from hamgr_sandbox.real.tools import RCLONE, find_program
 
 LIMIT_FILE = "mbits"
 _CHUNK_BYTES = 2**19
@@ -35,6 +35,8 @@ def create_app(store: ImageStore, limit_file: Path | None = None) -> web.Applica
         elif name == "mariadb" and (release := find_release(f":{reference}")):
             name = str(release)
             recipes.setdefault(name, make_mariadb_recipe(release))
+        elif name == "rclone" and RCLONE.is_file():
+            recipes.setdefault(name, make_program_recipe(RCLONE))
         if name not in recipes:
             raise web.HTTPNotFound
         if name not in digests:

@@ -9,6 +9,7 @@ from hamgr.api.exits import Exit
 from hamgr_sandbox.errors import SandboxError
 
 CHECKOUT = Path(__file__).parents[3]
+RCLONE = CHECKOUT / "build/programs/rclone/bin/rclone"  # `make setup-buckets` installs it
 CNI_PLUGINS = Path("/usr/lib/cni")
 _REQUIRED = (
     *("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl", "coredns"),

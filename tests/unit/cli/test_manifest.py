@@ -1,46 +1,23 @@
-"""`hamgr manifest`, for a pair that `replicate` has made."""
+"""`hamgr manifest`, for a single server and for a pair that `replicate` has made."""
 
-import base64
-from contextlib import nullcontext
 from copy import deepcopy
-from unittest.mock import patch
 
 import pytest
 import yaml
-from click.testing import CliRunner
+from fixtures.manifests import FROM_SECRET, ROOT_PASSWORD, make_pair, make_single, read_objects, run
 from fixtures.manual import ROOT, SHOULD_WRITE
-from fixtures.mode_world import NAMESPACE, World
+from fixtures.mode_world import NAMESPACE
 
 from hamgr.cli.manifest import command
-from hamgr.cli.manifest.objects import make_dump, make_scratch
+from hamgr.cli.manifest.dump import make_dump
+from hamgr.cli.manifest.scratch import make_replaying_scratch
 from hamgr.cli.manifest.source import Address, Source
 from hamgr.kube.expansion import resolve_references
-from hamgr.kube.objects import DEPLOYMENT, NETWORK_POLICY, PVC, SECRET, SERVICE, STATEFUL_SET
-from hamgr.resources.adoption.handover import Handover
+from hamgr.kube.objects import DEPLOYMENT, NETWORK_POLICY, PVC, SERVICE, STATEFUL_SET
 from hamgr.resources.adoption.workload import Workload
 
-ROOT_PASSWORD = "MARIADB_ROOT_PASSWORD"
-FROM_SECRET = {"valueFrom": {"secretKeyRef": {"name": "keys", "key": "root"}}}
-
-
-def make_pair(kind=DEPLOYMENT, pod=None, **server):
-    world = World(kind)
-    world.read(SERVICE, "db")["spec"]["ports"] = [{"port": 13306, "targetPort": 3306}]
-    secret = {key: base64.b64encode(b"private").decode() for key in ("root", ROOT_PASSWORD)}
-    world.post(SECRET.collection(NAMESPACE), {"metadata": {"name": "keys"}, "data": secret})
-    world.order("replicate")
-    spec = world.read(kind, "db")["spec"]["template"]["spec"]
-    spec["containers"][1] |= {"env": [{"name": ROOT_PASSWORD, **FROM_SECRET}]} | server
-    spec |= {
-        key: [*spec.get(key, ()), *value] if isinstance(value, list) else value for key, value in (pod or {}).items()
-    }
-    return world
-
-
-def run(world, what, *options):
-    handover = Handover(world, Workload.read(world, world.workload, NAMESPACE), print, 0)
-    with patch.dict(vars(command), target=lambda _: None, open_workload=lambda *_: nullcontext((world, handover))):
-        return CliRunner().invoke(command.manifest, [what, world.workload, *options])
+TO = "--to=cloud:bucket/shop", "--rclone-secret=rclone"
+FROM = "--from=cloud:bucket/shop/2027-01-10T030000Z_0-1-7.sql.gz", "--rclone-secret=rclone"
 
 
 def read_pods(world):
@@ -57,8 +34,10 @@ def read_env(pod):
 
 @pytest.mark.parametrize("kind", [DEPLOYMENT, STATEFUL_SET])
 def test_both_get_the_image_the_secret_and_their_service(kind):
-    for pod, host in zip(read_pods(make_pair(kind)), ("db-ro", "db"), strict=True):
-        login = {"PAIR_HOST": host, "PAIR_PORT": "13306", "PAIR_PASSWORD": FROM_SECRET["valueFrom"]}
+    pods = read_pods(make_pair(kind))
+    assert (read_env(pods[0])["DB_READS_HOST"], read_env(pods[0])["DB_READS_PORT"]) == ("db-ro", "13306")
+    for pod in pods:
+        login = {"DB_HOST": "db", "DB_PORT": "13306", "DB_PASSWORD": FROM_SECRET["valueFrom"]}
         assert login.items() <= read_env(pod).items()
         assert (pod["containers"][0]["image"], "schedulingGates" in pod) == ("example.com/db:1", False)
 
@@ -73,7 +52,7 @@ def test_both_get_the_image_the_secret_and_their_service(kind):
 )
 def test_the_password_comes_from_where_the_server_gets_it(server, expected):
     for pod in read_pods(make_pair(**server)):
-        found = read_env(pod).get("PAIR_PASSWORD")
+        found = read_env(pod).get("DB_PASSWORD")
         assert (found["secretKeyRef"] if isinstance(found, dict) else found) == expected
 
 
@@ -83,7 +62,7 @@ def test_a_password_in_a_file_loses_its_last_newline():
     world = make_pair(
         pod={"volumes": [{"name": "keys", "secret": {"secretName": "keys"}}]}, env=env, volumeMounts=mounts
     )
-    expected = {"PAIR_PASSWORD": FROM_SECRET["valueFrom"], "PAIR_PASSWORD_IS_FILE": "yes"}
+    expected = {"DB_PASSWORD": FROM_SECRET["valueFrom"], "DB_PASSWORD_IS_FILE": "yes"}
     assert all(expected.items() <= read_env(pod).items() for pod in read_pods(world))
 
 
@@ -93,7 +72,7 @@ def test_a_composed_password_is_composed_again_and_never_printed():
         values = {}
         for name, value in read_env(pod).items():
             values[name] = resolve_references(value, values.get) if isinstance(value, str) else "private"
-        assert (values["PAIR_PASSWORD"], ROOT_PASSWORD in values) == ("private-$(PART)", False)
+        assert (values["DB_PASSWORD"], ROOT_PASSWORD in values) == ("private-$(PART)", False)
         assert "private" not in str(pod)
 
 
@@ -113,11 +92,111 @@ def test_an_existing_claim_keeps_its_size_unless_another_is_named():
     assert [run(world, *each).exit_code for each in (("dump", "--size=big"), ("scratch", "--size=1Gi"))] == [2, 2]
 
 
-def test_a_single_server_and_a_pair_without_its_service_for_reads_get_the_remedy():
-    assert "Run `hamgr replicate deployment/db -n shop` first" in str(run(World(), "dump").exception)
+def read_pod(world, what, *options):
+    spec = read_objects(world, what, *options)[-1]["spec"]
+    return spec.get("jobTemplate", {"spec": spec})["spec"].get("template", {"spec": spec})["spec"]
+
+
+def list_containers(pod):
+    return [*pod.get("initContainers", ()), *pod["containers"]]
+
+
+@pytest.mark.parametrize("kind", [DEPLOYMENT, STATEFUL_SET])
+def test_a_single_server_needs_no_hamgr_and_is_dumped_through_its_service(kind):
+    world = make_single(kind)
+    world.read_file = pytest.fail
+    env = read_env(read_pod(world, "dump"))
+    assert (env["DB_HOST"], env["DB_PORT"], "DB_READS_HOST" in env) == ("db", "13306", False)
+    assert "Only InnoDB tables" in run(world, "dump").stderr
+    world.delete(SERVICE.path("db", NAMESPACE))
+    env = read_env(read_pod(world, "dump"))
+    assert (env["DB_HOST"], env["DB_PORT"]) == ("pods", "3306")
+    world.delete(SERVICE.path("pods", NAMESPACE))
+    assert "no Service leads to port 3306" in str(run(world, "dump").exception)
+
+
+def test_a_pair_without_its_service_for_reads_is_dumped_from_the_primary():
     world = make_pair()
     world.delete(SERVICE.path("db-ro", NAMESPACE))
-    assert "adds it without a restart" in str(run(world, "dump").exception)
+    env = read_env(read_pod(world, "dump"))
+    assert (env["DB_HOST"], "DB_READS_HOST" in env) == ("db", False)
+
+
+@pytest.mark.parametrize(
+    ("server", "words"),
+    [
+        ({"image": "postgres:17"}, "only for MariaDB"),
+        ({"image": "registry.example.com/library/mysql:8.4"}, "only for MariaDB"),
+        ({"env": [{"name": "MARIADB_RANDOM_ROOT_PASSWORD", "value": "1"}]}, "made a random one"),
+    ],
+)
+def test_a_server_that_cannot_be_dumped_is_refused(server, words):
+    assert words in str(run(make_single(**server), "dump").exception)
+
+
+@pytest.mark.parametrize(("what", "options"), [("dump", TO), ("load", FROM), ("scratch", FROM)])
+def test_only_rclone_gets_the_key_and_it_gets_no_password(what, options):
+    security = {"runAsNonRoot": True, "allowPrivilegeEscalation": False}
+    pod = read_pod(make_single(securityContext=security), what, *options, "--rclone-image=mirror/rclone:1")
+    (rclone,) = (each for each in list_containers(pod) if "rclone" in str(each["volumeMounts"]))
+    assert (rclone["image"], "DB_" in str(rclone["env"])) == ("mirror/rclone:1", False)
+    assert rclone["securityContext"] == security | {"readOnlyRootFilesystem": True, "runAsUser": 1009}
+
+
+def test_a_scratch_server_for_a_file_knows_nothing_of_production_and_runs_no_events():
+    pod = read_pod(make_pair(), "scratch", *FROM)
+    assert ("keys" in str(pod), "persistentVolumeClaim" in str(pod)) == (False, False)
+    assert "--event-scheduler=DISABLED" in pod["containers"][0]["args"]
+    assert "name a dump with --from" in str(run(make_single(), "scratch").exception)
+
+
+def test_a_load_cannot_be_applied_or_repeated_and_is_no_dump():
+    (job,) = read_objects(make_single(), "load", *FROM)
+    assert job["metadata"] == {
+        "generateName": "db-load-",
+        "namespace": NAMESPACE,
+        "labels": {"hamgr.io/load-into": "db"},
+    }
+    assert (job["spec"]["backoffLimit"], job["spec"]["template"]["spec"]["restartPolicy"]) == (0, "Never")
+    assert "stop the application and take a dump" in " ".join(
+        run(make_single(), "load", *FROM, "--replace").stderr.split()
+    )
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("dump", "--to=bucket/shop", TO[1]), "is not REMOTE:BUCKET/PATH"),
+        (("dump", "--to=:local:/tmp", TO[1]), "is not REMOTE:BUCKET/PATH"),
+        (("dump", "--to=s3://bucket/shop", TO[1]), "is not REMOTE:BUCKET/PATH"),
+        (("dump", "--to=cloud:", TO[1]), "is not REMOTE:BUCKET/PATH"),
+        (("dump", "--to=", TO[1]), "is not REMOTE:BUCKET/PATH"),
+        (("dump", "--to=cloud:a\nb", TO[1]), "cannot be printed"),
+        (("dump", TO[0]), "needs --rclone-secret"),
+        (("dump", TO[1]), "need a bucket"),
+        (("dump", "--replace"), "applies only to load"),
+        (("load",), "name the dump with --from"),
+        (("load", "--from=cloud:bucket/shop", TO[1]), "names no file"),
+        (("load", "--from=bucket/shop/a.sql.gz"), "is not REMOTE:BUCKET/PATH"),
+        (("load", "--from=a.sql.gz"), "there is no claim db-dumps"),
+    ],
+)
+def test_a_wrong_place_is_refused(arguments, words):
+    result = run(make_single(), *arguments)
+    assert (result.exit_code != 0, result.stdout) == (True, "")
+    assert words in result.stderr + str(result.exception)
+
+
+def test_a_missing_secret_is_named_outside_the_manifest():
+    assert "Secret rclone does not exist" in run(make_single(), "dump", *TO).stderr
+    assert "has no key rclone.conf" in run(make_single(), "dump", TO[0], "--rclone-secret=keys").stderr
+
+
+def test_the_kubelet_changes_no_script():
+    for script in (ROOT / "hamgr/cli/manifest").glob("*.sh"):
+        assert (
+            resolve_references(script.read_text(), lambda name: "x" if name.isupper() else None) == script.read_text()
+        )
 
 
 def test_a_policy_that_would_block_the_dump_is_named_outside_the_manifest():
@@ -134,10 +213,12 @@ def test_the_examples_are_what_it_prints_for_the_tutorials_database(what):
     claim, deployment, _ = yaml.safe_load_all((examples / "mariadb-deployment.yaml").read_text())
     deployment["metadata"]["namespace"] = NAMESPACE
     (server,) = deployment["spec"]["template"]["spec"]["containers"]
-    password = {"env": [server["env"][0] | {"name": "PAIR_PASSWORD"}]}
+    password = {"env": [server["env"][0] | {"name": "DB_PASSWORD"}]}
     addresses = Address("mariadb", 3306), Address("mariadb-ro", 3306)
-    source = Source(Workload(DEPLOYMENT, deployment), server, "", 3306, *addresses, "root", password, claim["spec"])
-    objects = make_dump(source, "0 3 * * *", "") if what == "dump" else make_scratch(source)
+    source = Source(
+        Workload(DEPLOYMENT, deployment), server, "mariadb-db", 3306, *addresses, "root", password, claim["spec"]
+    )
+    objects = make_dump(source, "0 3 * * *", "") if what == "dump" else make_replaying_scratch(source)
     for each in objects:
         del each["metadata"]["namespace"]  # an example suits any
     text, file = command.render_manifest(what, source, objects), examples / f"mariadb-{what}.yaml"

@@ -169,7 +169,11 @@ def make_slow_database(image="mariadb:11.4", mount="/var/lib/mysql"):
 def test_the_doctor_gives_the_verdict_a_line_for_each_problem_and_one_command(run_doctor):
     code, lines = run_doctor(make_slow_database())
     assert (code, lines[0], len(lines)) == (0, f"{DB} can fail over.", 6)
-    assert ("no snapshots" in lines[1], "mysqld_safe" in lines[2], "crash recovery" in lines[3]) == (True, True, True)
+    assert ("no regular backup" in lines[1], "mysqld_safe" in lines[2], "crash recovery" in lines[3]) == (
+        True,
+        True,
+        True,
+    )
     assert lines[4] == f"  To correct both with one restart: `hamgr protect {DB} --fix`"
     assert "ok    etcd" in run_doctor(make_slow_database(), "--full")[1]
 
