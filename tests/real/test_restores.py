@@ -104,8 +104,9 @@ def test_a_manifest_applied_between_the_claims_gets_a_kept_disk_that_is_too_smal
         assert database.run("restore", f"--from=pv/{database.old}").code == 130
     database.apply()
     cluster.until(database.is_serving)
-    assert (database.name_volume(), database.find_claim()["status"]["capacity"]) == (database.old, {"storage": "256Mi"})
+    assert database.name_volume() == database.old
     assert database.run("restore").code == 0
+    assert database.find_claim()["status"]["capacity"] == {"storage": "256Mi"}
     volume = database.find(PV, database.old)
     assert (volume["spec"]["capacity"], "capacity" in str(annotations_of(volume))) == ({"storage": "256Mi"}, False)
 

@@ -5,9 +5,9 @@ from contextlib import suppress
 from hamgr.api.incident import text_of
 from hamgr.cli.restore.record import STAGING_PREFIX, Record
 from hamgr.cli.snapshots.subject import Subject, find_claim_template, find_object
-from hamgr.kube.errors import Conflict, NotFound
+from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import PV, PVC, Obj, annotations_of, name_of, revision_of, uid_of
+from hamgr.kube.objects import PV, PVC, Obj, annotations_of, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.occupants import parse_amount
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORED
@@ -15,6 +15,7 @@ from hamgr.protect.snapshots.snapshot import SnapshotError
 
 ANNOTATION_ORIGIN = "hamgr.io/from-snapshot"
 _ANNOTATION_CAPACITY = "hamgr.io/true-capacity"
+_SHOWN_AS = ", shown as "
 _PRE_RESIZE = "volume.alpha.kubernetes.io/pre-resize-capacity"  # Kubernetes gives the next claim this capacity
 _NO_CLAIM = "reserved-in-vain"  # as the UID in a claimRef. Without any claimRef, every claim could get the volume
 
@@ -34,9 +35,10 @@ def read_data_time(volume: Obj) -> float:
 
 
 def read_capacity(volume: Obj) -> str:
-    annotations = annotations_of(volume)
-    is_overstated = _ANNOTATION_CAPACITY in annotations and _PRE_RESIZE in annotations  # the resizer removes the latter
-    return str(annotations[_ANNOTATION_CAPACITY] if is_overstated else volume["spec"]["capacity"]["storage"])
+    """A volume that shows another size than the noted one has really been grown since."""
+    shown = str(volume["spec"]["capacity"]["storage"])
+    true, _, noted = annotations_of(volume).get(_ANNOTATION_CAPACITY, "").partition(_SHOWN_AS)
+    return true if noted and parse_amount(noted) == parse_amount(shown) else shown
 
 
 def reserve_volume(kube: Kube, subject: Subject, record: Record, volume: Obj) -> None:
@@ -55,16 +57,23 @@ def reserve_volume(kube: Kube, subject: Subject, record: Record, volume: Obj) ->
     claims = filter(None, (record.claim, find_claim_template(subject.workload, subject.claim_name)))
     wanted = max((each["spec"]["resources"]["requests"]["storage"] for each in claims), key=parse_amount)
     if parse_amount(capacity := read_capacity(volume)) < parse_amount(wanted):
-        annotations |= {_ANNOTATION_CAPACITY: capacity, _PRE_RESIZE: annotations_of(volume).get(_PRE_RESIZE, capacity)}
+        annotations[_ANNOTATION_CAPACITY] = f"{capacity}{_SHOWN_AS}{wanted}"
+        annotations[_PRE_RESIZE] = annotations_of(volume).get(_PRE_RESIZE, capacity)
         spec["capacity"] = {"storage": wanted}
     _patch(kube, volume, annotations, spec)
     release_others(kube, subject, record.volume)
 
 
-def correct_capacity(kube: Kube, volume: Obj) -> None:
+def correct_capacity(kube: Kube, volume: Obj, claim: Obj) -> None:
     """Raises KubeError: Conflict if the volume has changed since it was read."""
+    capacity = read_capacity(volume)
     if _ANNOTATION_CAPACITY in annotations_of(volume):
         _patch(kube, volume, *_undo_overstatement(volume))
+    # A kubelet that has mounted it meanwhile has copied the overstated size, and the disk would never be grown.
+    if parse_amount(claim["status"].get("capacity", {}).get("storage", "0")) > parse_amount(capacity):
+        patch = {"metadata": {"uid": uid_of(claim)}, "status": {"capacity": {"storage": capacity}}}
+        with suppress(Forbidden):
+            kube.patch_merge(f"{PVC.path(name_of(claim), namespace_of(claim))}/status", patch)
 
 
 def release_others(kube: Kube, subject: Subject, chosen: str) -> None:
@@ -90,7 +99,7 @@ def _undo_overstatement(volume: Obj) -> tuple[Obj, Obj]:
     annotations = annotations_of(volume)
     if _ANNOTATION_CAPACITY not in annotations:
         return {}, {}
-    is_own = annotations.get(_PRE_RESIZE) == annotations[_ANNOTATION_CAPACITY]
+    is_own = annotations.get(_PRE_RESIZE) == read_capacity(volume)
     removed = dict.fromkeys((_ANNOTATION_CAPACITY, *([_PRE_RESIZE] if is_own else ())))
     return removed, {"capacity": {"storage": read_capacity(volume)}}
 

@@ -187,7 +187,7 @@ def _take_step(kube: Kube, subject: Subject, workload: Obj, record: Record, read
 def _start_server(kube: Kube, subject: Subject, workload: Obj, record: Record, reading: Reading) -> None:
     claim = reading.claim
     assert claim is not None
-    correct_capacity(kube, reading.volume)
+    correct_capacity(kube, reading.volume, claim)
     release_others(kube, subject, record.volume)
     # A claim that a manifest or a StatefulSet has created meanwhile lacks what was added to the old one.
     labels = {key: value for key, value in labels_of(record.claim).items() if key not in labels_of(claim)}
