@@ -88,7 +88,7 @@ spec:
     - --replicate-wild-ignore-table=hamgr.%
     - --max-allowed-packet=1G
     - --innodb-flush-log-at-trx-commit=0
-    - --event-scheduler=DISABLED
+    - --event-scheduler=OFF
     readinessProbe:
       exec:
         command:

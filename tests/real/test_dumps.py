@@ -23,6 +23,7 @@ from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import EXAMPLES
 from hamgr_sandbox.images.mariadb import find_release
 
+from hamgr.cli.render.protected import render_short_status
 from hamgr.kube.objects import POD, uid_of
 from hamgr.kube.pods import is_ready
 
@@ -36,7 +37,7 @@ pytestmark = [
 GUIDE = ROOT / "docs/keep-the-data.md"
 DATABASE, SHOP = "deployment/mariadb", "--namespace=shop"
 BUCKET = "--to=cloud:shop-backups/mariadb", "--rclone-secret=rclone"
-SOON = {"1h": "120s", "12h": "120s"}
+SOON = {"1h": "90s", "12h": "90s"}
 ORDERS = "SELECT COUNT(*), SUM(CRC32(v)), (SELECT GROUP_CONCAT(v) FROM shop.prices) FROM shop.orders"
 DATA = (
     "CREATE DATABASE shop",
@@ -93,9 +94,13 @@ class Shop(ProtectedCluster):
     def list_servers(self):
         return {uid_of(pod) for pod in self.pods() if is_ready(pod)}
 
+    def await_replica(self):
+        self.until(lambda: ", in sync" in render_short_status(self.status()))
+
     def replicate(self):
+        self.await_hamgr()
         self.run_plugin("replicate", DATABASE, SHOP, "--same-zone", "--yes", "--no-retain")
-        self.until(lambda: "in sync" in self.run_plugin("status", check=False))
+        self.await_replica()
 
     def apply_cron_job(self, *options):
         printed = self.run_plugin("manifest", "dump", DATABASE, SHOP, *options)
@@ -215,9 +220,9 @@ def test_the_same_cron_job_dumps_the_pair_and_uploads_what_is_missing(story):
     assert len(story.s3.list_objects("shop-backups")) == 8
     cluster.apply_cron_job(*BUCKET)
     rows = list_acknowledged(story)
-    cluster.until(lambda: "in sync" in cluster.run_plugin("status", check=False))
+    cluster.await_replica()
     story.dumps["pair"] = find_uploaded(cluster.dump("from-replica")[1]), rows
-    cluster.until(lambda: "All clear: shop/deployment/mariadb was dumped again" in cluster.run_plugin("events"))
+    cluster.until(lambda: all(each.code != "dump-failed" for each in cluster.status().found))
 
 
 def test_a_dropped_table_comes_back_from_a_scratch_server(story):
@@ -260,8 +265,9 @@ def test_a_failover_during_a_load_says_that_the_database_is_incomplete(story):
     cluster.sandbox.crash(node)
     has_worked, log = cluster.await_job(job)
     assert (has_worked, "The load has failed. The database is incomplete" in log) == (False, True)
+    cluster.until(lambda: cluster.serving_node() not in (None, node))
     cluster.sandbox.start(node)
-    cluster.until(lambda: "in sync" in cluster.run_plugin("status", check=False))
+    cluster.await_replica()
 
 
 def test_the_single_servers_dump_reaches_both_servers_of_the_pair(story):

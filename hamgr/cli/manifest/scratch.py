@@ -16,7 +16,7 @@ _OPTIONS = (
     "--replicate-wild-ignore-table=hamgr.%",
     "--max-allowed-packet=1G",
     "--innodb-flush-log-at-trx-commit=0",
-    "--event-scheduler=DISABLED",
+    "--event-scheduler=OFF",  # with DISABLED, a dump that has an event cannot be loaded
 )
 _NEEDED_FOR_TABLES = re.compile(r"--(lower[-_]case[-_]table[-_]names|innodb[-_]page[-_]size)=.+")
 # The last one hides the scripts in an owner's own image, which are not for this server.

@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 import pytest
 from fixtures.bucket import needs_buckets, serve_buckets
 from fixtures.databases import needs_mariadb
-from fixtures.manifests import make_pair
+from fixtures.manifests import make_pair, read_objects
 from fixtures.manual import ROOT
 from fixtures.ports import free_port
 from fixtures.printed_jobs import Cluster, run_server
@@ -130,6 +130,14 @@ def test_a_release_with_longer_timestamps_keeps_the_current_rows_of_a_versioned_
         later.run("dump")
         later.run("load", f"--from={later.list_dumps()[0]}", "--replace")
         assert (server.sql("SELECT v FROM shop.prices"), server.sql(ROWS)) == ([(2,)], saved.server.sql(ROWS))
+
+
+def test_a_server_with_the_scratch_servers_options_takes_a_dump_and_runs_no_events(saved, s3, tmp_path):
+    (pod,) = read_objects(saved.world, "scratch", *name_source(saved))
+    with run_server(tmp_path / "server", "", "--event-scheduler=ON", *pod["spec"]["containers"][0]["args"]) as server:
+        Cluster(server, tmp_path, s3.write_config()).run("load", *name_source(saved))
+        assert server.sql(ROWS) == saved.server.sql(ROWS)
+        assert server.sql("SELECT event_name, @@event_scheduler FROM information_schema.events") == [("tick", "OFF")]
 
 
 def test_a_load_refuses_tables_and_its_printed_command_drops_only_the_dumps_databases(saved, new):

@@ -146,7 +146,7 @@ def test_only_rclone_gets_the_key_and_it_gets_no_password(what, options):
 def test_a_scratch_server_for_a_file_knows_nothing_of_production_and_runs_no_events():
     pod = read_pod(make_pair(), "scratch", *FROM)
     assert ("keys" in str(pod), "persistentVolumeClaim" in str(pod)) == (False, False)
-    assert "--event-scheduler=DISABLED" in pod["containers"][0]["args"]
+    assert "--event-scheduler=OFF" in pod["containers"][0]["args"]
     assert "name a dump with --from" in str(run(make_single(), "scratch").exception)
 
 
