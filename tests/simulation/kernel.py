@@ -1,8 +1,14 @@
-"""Runs tasks one at a time on a virtual clock. A task runs until it waits, and the seed chooses the next one."""
+"""Runs tasks one at a time on a virtual clock. A task runs until it waits, and the seed chooses the next one.
+
+Each task has its own random numbers and its own rank among the runnable ones. Both follow from the seed and from the
+task's name, so a further thread in hamgrd changes nothing for the others.
+"""
 
 import heapq
 import random
 import traceback
+from collections import Counter
+from hashlib import sha256
 from itertools import count
 
 from greenlet import getcurrent, greenlet
@@ -11,10 +17,34 @@ EPOCH = 1_800_000_000.0  # the wall clock's lead over the monotonic one
 _TICK_S = 1e-6  # the shortest wait, so that a loop which waits for "no time" cannot stop the clock
 
 now = 1000.0
-chance = random.Random(0)
 crashes = []  # the tracebacks of exceptions that have ended a task
 
 _runnable, _timers, _tickets = [], [], count(2)
+_seed = 0
+
+
+class Chance(random.Random):
+    """Draws from the numbers of the task that runs."""
+
+    def random(self):
+        return _find_numbers().random()
+
+    def getrandbits(self, k):
+        return _find_numbers().getrandbits(k)
+
+
+chance = Chance()
+
+
+def _find_numbers():
+    task = getcurrent()
+    if task.numbers is None:
+        task.numbers = random.Random(hash((_seed, task.key)))
+    return task.numbers
+
+
+def _digest(text):
+    return int.from_bytes(sha256(text.encode()).digest()[:7])
 
 
 class Process:
@@ -28,7 +58,8 @@ class Process:
 
     def thaw(self):
         if not self.is_dead:
-            _runnable.extend(self.deferred)
+            for task in self.deferred:
+                _make_runnable(task)
             self.is_stopped, self.deferred = False, []
 
     def kill(self):
@@ -36,12 +67,14 @@ class Process:
 
 
 def seed(text):
-    chance.seed(f"kernel {text}")
-    random.seed(f"programs {text}")
+    global _seed
+    _seed = _digest(str(text))
+    for task in (_main, *_tasks):
+        task.numbers = None
 
 
-def spawn(work, process=None):
-    """Start a task, by default in the caller's process."""
+def spawn(work, process=None, name=""):
+    """Start a task, by default in the caller's process, and with the name of its function."""
 
     def run():
         try:
@@ -49,11 +82,29 @@ def spawn(work, process=None):
         except Exception:  # noqa: BLE001  an audit reports it
             crashes.append(traceback.format_exc())
 
+    parent = getcurrent()
+    name = name or getattr(work, "func", work).__qualname__
+    parent.children[name] += 1
     task = greenlet(run, _scheduler)
-    task.process, task.ticket, task.ident, task.thread = process or getcurrent().process, 0, next(_tickets), None
+    _equip(task, process or parent.process, next(_tickets), _digest(f"{parent.key} {name} {parent.children[name]}"))
     _tasks.append(task)
-    _runnable.append(task)
+    _make_runnable(task)
     return task
+
+
+def _equip(task, process, ident, key):
+    """key: stands for its name, its parent's key, and the number of its older siblings with that name."""
+    task.process = process
+    task.ident = ident
+    task.key = key
+    task.ticket = 0
+    task.thread = None
+    task.numbers = None
+    task.children = Counter()
+
+
+def _make_runnable(task):
+    heapq.heappush(_runnable, (hash((_seed, task.key, now)), task.ident, task))
 
 
 def wait(timeout_s, waiters=None):
@@ -71,7 +122,7 @@ def wait(timeout_s, waiters=None):
 def wake(waiters, limit=None):
     for task in waiters[:limit]:
         task.ticket, task.is_woken = 0, True
-        _runnable.append(task)
+        _make_runnable(task)
     del waiters[:limit]
 
 
@@ -87,7 +138,7 @@ def _schedule():
     global now
     while True:
         if _runnable:
-            task = _runnable.pop(int(chance.random() * len(_runnable)))
+            _, _, task = heapq.heappop(_runnable)
         else:
             at, ticket, task, waiters = heapq.heappop(_timers)
             if task.ticket != ticket:
@@ -102,5 +153,5 @@ def _schedule():
 
 
 _scheduler, _main = greenlet(_schedule), getcurrent()
-_main.process, _main.ticket, _main.ident, _main.thread = Process(), 0, 1, None
+_equip(_main, Process(), ident=1, key=0)
 _tasks = []  # the garbage collector would otherwise run a waiting task, to unwind it

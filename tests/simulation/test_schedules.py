@@ -15,8 +15,10 @@ from fixtures.protected_campaign.schedules import (
     TIMED_TWISTS,
     draw_schedule,
 )
+from hamgr_sandbox.campaign.bugs import Change
 
 from simulation.launch import SCENARIOS, simulate
+from simulation.safety_rules import Rule, plant_bug
 from simulation.scenario_files import format_scenario, parse_scenario
 
 pytestmark = pytest.mark.timeout(1500)
@@ -35,6 +37,16 @@ def test_a_seed_replays_exactly_alone_and_after_other_seeds():
     first, again = simulate(10_051, 10_052, "--timeline")
     assert again == alone
     assert first["digest"] != alone["digest"]
+
+
+def test_further_threads_in_the_leader_do_not_change_a_scenario(tmp_path):
+    ticking = "lambda: [time.sleep(random.random()) for _ in range(100)]"
+    start = f"threading.Thread(target={ticking}, name='further').start()"
+    begin = "    def begin(self) -> None:\n"
+    change = Change("hamgr/threads/chore.py", begin, f"{begin}        import random, time\n        {start}\n")
+    plant_bug(Rule("", (change,)), tmp_path)
+    scenario = SCENARIOS / "compared/crash-of-the-leader.yaml"
+    assert simulate(scenario, "--timeline", source=tmp_path) == simulate(scenario, "--timeline")
 
 
 def test_the_fixed_seeds_are_clean():

@@ -106,7 +106,7 @@ class Thread:
         self._work, self._ended = partial(target, *args, **(kwargs or {})), Event()
 
     def start(self):
-        task = kernel.spawn(self._run)
+        task = kernel.spawn(self._run, name=self.name)
         task.thread, self.ident = self, task.ident
 
     def _run(self):
@@ -153,7 +153,10 @@ def install():
     time.clock_gettime = lambda clock: 0.0 if clock == time.CLOCK_THREAD_CPUTIME_ID else kernel.now
     time.thread_time, time.pthread_getcpuclockid = lambda: 0.0, lambda _: time.CLOCK_THREAD_CPUTIME_ID
     time.sleep = _sleep
-    os.urandom = random._urandom = random.randbytes
+    for name in random.__all__:
+        if hasattr(kernel.chance, name):
+            setattr(random, name, getattr(kernel.chance, name))
+    os.urandom = random._urandom = kernel.chance.randbytes
     os.getpid = lambda: 1
     # Each real process has its own. Shared, it would stop them all when one is killed or frozen while it holds it.
     import_module("concurrent.futures.thread")._global_shutdown_lock = nullcontext()

@@ -1,5 +1,5 @@
 # The fence deleted the pods of a node that was back, because it dialed no kubelet whose Node object was deleted.
-seed: 20181
+seed: 20188
 nodes: 2
 fault: partition
 cases:
