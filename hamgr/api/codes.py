@@ -13,7 +13,7 @@ UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
 NOT_CHECKED = "not-checked"
 COMMITS_UNSYNCED, LOSS_NOT_ACCEPTED, SYNC_UNSEEN = "commits-unsynced", "loss-not-accepted", "commit-sync-unseen"
 SECRETS_UNSEEN, REHEARSED_BY_CALLER = "secrets-unseen", "rehearsed-by-caller"
-START_KILLED = "start-killed"
+START_KILLED, FIRST_START = "start-killed", "first-start"
 NODE_UNHEARD = "node-unheard"
 RECLAIM_DELETE = "reclaim-policy-delete"
 DATA_OUTSIDE_CLAIM, DATA_UNSURE = "data-outside-claim", "data-directory-unsure"
@@ -206,7 +206,7 @@ _NOTICES = """
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
     no-disk store-not-restorable autoscaler-copies-taint platform-pod-unlisted
-    data-directory-unsure image-unpinned old-system-tables old-write-probe probe-ends-start
+    data-directory-unsure image-unpinned old-system-tables old-write-probe probe-ends-start first-start
     etcd-outside etcd-size-unseen node-cannot-flush zone-holds-disk
     claim-erased disk-usage-unknown min-free-invalid restoring
     dump-suspended dumps-unseen no-backup no-backup-outside

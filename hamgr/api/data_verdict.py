@@ -10,6 +10,7 @@ class DataVerdict(StrEnum):
     KEPT = "kept"  # the same pods serve again
     STOPPED = "stopped"  # a kubelet or a fence confirmed the end of every earlier pod
     UNPROVED = "unproved"
+    INCOMPLETE = "incomplete"  # the first start on a new disk was interrupted
     OVERLAPPED = "overlapped"  # a pod started before the previous one had ended
     OUTSIDE_CLAIM = "outside-claim"  # the server keeps its files in its container
     NO_DISK = "no-disk"

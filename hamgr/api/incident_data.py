@@ -23,6 +23,10 @@ _DOUBTS = {  # the worst comes first
     DataVerdict.OVERLAPPED: (
         f"Not confirmed: a new pod of {{}} started on the disk before the old pod had stopped. {_CHECK}"
     ),
+    DataVerdict.INCOMPLETE: (
+        "Not confirmed: the first start of {} ended before hamgr saw it serve, so its database or the dump that it was "
+        "loading may be incomplete. Check the data, or start again with an empty claim."
+    ),
     DataVerdict.UNPROVED: (
         "Not confirmed: hamgr has no proof that every earlier pod of {} had stopped before the next one started. "
         f"{_CHECK}"

@@ -42,6 +42,7 @@ NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 OUTAGES = "state/outages/"
 LEDGERS = "state/ledgers/"
+FIRST_STARTS = "state/first-starts/"
 ADOPTED = "state/adopted/"
 UNCONFIRMED = "state/unconfirmed/"
 OPEN_PORTS = "state/open-ports/"
@@ -140,6 +141,7 @@ class ClusterState:
         self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
         self.outages = StoredMap(OUTAGES, journal.put, journal.delete)
         self.ledgers = StoredMap(LEDGERS, journal.put, journal.delete)
+        self.first_starts = StoredMap(FIRST_STARTS, journal.put, journal.delete)
         self.downtimes = Downtimes(StoredMap(DOWNTIMES, journal.put, journal.delete))
         self.adopted = StoredMap(ADOPTED, journal.put, journal.delete)
         self.unconfirmed = StoredMap(UNCONFIRMED, journal.put, journal.delete)
@@ -188,7 +190,8 @@ class ClusterState:
         self._load_maps(values)
 
     def _load_maps(self, values: Mapping[str, Json]) -> None:
-        for stored in (self.outages, self.ledgers, self.downtimes, self.adopted, self.unconfirmed, self.open_ports):
+        of_workloads = self.outages, self.ledgers, self.first_starts, self.downtimes, self.adopted
+        for stored in (*of_workloads, self.unconfirmed, self.open_ports):
             stored.load(values)
 
     def _load_meta(self, call_id: object, transition: object, cleaned_at: object) -> None:

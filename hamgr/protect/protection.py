@@ -38,6 +38,7 @@ from hamgr.protect.sick.pod_networks import PodNetworks
 from hamgr.protect.sightings import Sightings
 from hamgr.protect.snapshots.keeper import SnapshotKeeper
 from hamgr.protect.upkeep.pod_replacement import ListedPodReplacement
+from hamgr.protect.watch.first_starts import FirstStarts
 from hamgr.protect.watch.kube_reports import KubeReports
 from hamgr.protect.watch.pod_dials import PodDials
 from hamgr.protect.watch.probe_watch import ProbeWatch
@@ -160,6 +161,9 @@ class Protection:
             watch=watch,
             diskless=self.diskless,
         )
+        self._first_starts = FirstStarts(
+            cluster_state.first_starts, observations, now, catalog, sightings, self.failovers.has_outage
+        )
         self._known = Memo[set[str]]()
         self._namespaces = Memo[set[str]]()
         self._names: set[str] = set()
@@ -187,6 +191,7 @@ class Protection:
         self._void_greetings()
         has_changed = False
         if self._cluster.file is not None:
+            has_changed |= self._first_starts.advance()
             has_changed |= self.diskless.advance()
             has_changed |= self.failovers.advance()
         self._holds.advance(self._fences.records, self.failovers.list_open(), self._nodes.list_dead_nodes())
@@ -228,7 +233,8 @@ class Protection:
         failovers = self.failovers
         view = self._reporter.take_view(failovers.list_open(), self._nodes.list_dead_nodes(), failovers.failed_pods)
         unheard = frozenset(self._observations.list_never_heard(others))
-        view = replace(view, unheard=unheard, answering_nodes=self._nodes.select_answering(view.dead_nodes))
+        view = replace(view, unheard=unheard, first_starts=self._first_starts.notices)
+        view = replace(view, answering_nodes=self._nodes.select_answering(view.dead_nodes))
         return partial(self._add_to, workloads, view, options, found)
 
     def _add_to(
@@ -240,7 +246,7 @@ class Protection:
             doc,
             protected=tuple(self._summarize(each, view, options) for each in workloads),
             findings=(*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings),
-            notices=(*unheard, *doc.notices),
+            notices=(*unheard, *view.first_starts, *doc.notices),
         )
         return self._snapshots.add_to(doc)
 

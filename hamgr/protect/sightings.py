@@ -63,6 +63,8 @@ class Sightings:
     answered_at: when each pod that this leader has dialed last answered. asked: pods that are about to be moved.
     inherited: the UIDs of Ready pods that the last leader had found down, with the time at which this one learned it.
     is_recalled: this leader has read which servers its predecessors reached. unready_answers: by pod UID.
+    refused_at: when each pod that has never answered last refused a connection, unless a policy could be the cause.
+    first_starts: the UIDs of the pods that are filling a new disk.
     """
 
     reached: Mapping[str, Reached] = field(default_factory=dict)
@@ -75,6 +77,8 @@ class Sightings:
     is_recalled: bool = True
     silent_networks: frozenset[str] = frozenset()
     unready_answers: Mapping[str, UnreadyAnswers] = field(default_factory=dict)
+    refused_at: Mapping[str, float] = field(default_factory=dict)
+    first_starts: frozenset[str] = frozenset()
 
     def has_reached_run(self, pod: Obj) -> bool:
         """Return whether the server has accepted a connection since it last started."""

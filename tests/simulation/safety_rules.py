@@ -54,6 +54,11 @@ _BEGINNINGS = {
         scenario="earlier/short-cut-moves-server",
         audit="working-server-stopped",
     ),
+    "first-start": _rule(
+        "A pod that is filling a new disk is fenced only once Kubernetes evicts it.",
+        ("fencing/fencer/protected", "if workload.first_start:", "if False:"),
+        test="unit/protect/test_first_starts.py::test_a_first_start_is_fenced_only_after_its_eviction",
+    ),
     "closed-port": _rule(
         "A kubelet whose port was always closed to hamgr does not count as silent.",
         ("nodes/verdict", "signs.is_running or can_lease_tell", "False"),
@@ -408,6 +413,11 @@ _PROMISES = {
         "No incident vouches for a database outside its claim.",
         ("protect/reports/outages", "verdicts.append(DataVerdict.OUTSIDE_CLAIM)", "pass"),
         test="unit/protect/test_ledgers.py::test_no_incident_vouches_for_a_database_outside_its_claim",
+    ),
+    "interrupted-first-start": _rule(
+        "No incident vouches for the data of a first start that was interrupted.",
+        ("protect/reports/outages", "verdicts.append(DataVerdict.INCOMPLETE)", "pass"),
+        test="unit/protect/test_first_starts.py::test_a_restart_during_the_first_start_leaves_the_data_in_doubt",
     ),
     "word-is-no-proof": _rule(
         "An operator's word that a node is off does not make the data certain.",

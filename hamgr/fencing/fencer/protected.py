@@ -29,8 +29,8 @@ def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery
         if foreign := next((pod for pod in users if _is_foreign(pod, workload)), None):
             return reason("shared-claim", pod=name_of(foreign))
         may_stay = not target.ordered and not all(map(pods.has_ended, users))
-        if level.ends_all_pods:  # the machine is off, so the unsynced writes are lost with or without a failover
-            workload = replace(workload, unsynced="")
+        if level.ends_all_pods:  # the machine is off, so both are lost with or without a failover
+            workload = replace(workload, unsynced="", first_start="")
         if held := explain_hold(workload, target.node, bool(found.node.ready), may_keep_pod=may_stay):
             return held
         if level.ends_all_pods:
@@ -59,6 +59,8 @@ def explain_hold(workload: Protected, node: str, is_node_ready: bool, *, may_kee
         return reason("loss-not-accepted", why=workload.unsynced)
     if not may_keep_pod:
         return None
+    if workload.first_start:
+        return reason("first-start", why=workload.first_start)
     if workload.keep:
         return reason("cannot-start", why=workload.keep)
     return reason("until-not-ready", why=workload.wait, node=node) if workload.wait and is_node_ready else None

@@ -25,6 +25,7 @@ _TEXTS = {
     "detach-no-proof": "a detach would prove nothing: {why}",
     "no-room": "no other node seems to fit ({why}), so it is fenced only when {node} is NotReady",
     "cannot-start": "its old pod is kept, because the replacement cannot start: {why}",
+    "first-start": "{why}",
     "until-not-ready": "hamgr waits until {node} is NotReady: {why}",
     "request-hangs": (
         "the Kubernetes API server does not answer the request to {request}; an admission webhook may be down"

@@ -103,7 +103,7 @@ class Protected:
     owners: UIDs of the controllers whose pods may be deleted. candidates: the nodes that match its pod and disks.
     unprovable: why a detach would not prove that it has stopped writing; empty if it would.
     keep: why its replacement cannot start, so that the old pod must stay. wait: why it is fenced only once its node is
-    NotReady. An operator's order overrides both.
+    NotReady. first_start: why it is fenced only once its pod is evicted. An operator's order overrides these three.
     unsynced: which writes a failover could lose without its owner's consent. Only a level that ends all pods takes it.
     contested: why several pods could start on a disk of it. Nothing overrides that.
     shared, dead_nodes: what the fence needs to count those pods again (`hamgr.kube.takers`).
@@ -123,6 +123,7 @@ class Protected:
     dead_nodes: tuple[str, ...] = ()
     avoid: tuple[str, ...] = ()
     unsynced: str = ""
+    first_start: str = ""
 
     @property
     def disks(self) -> list[tuple[str, str]]:

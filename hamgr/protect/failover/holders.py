@@ -30,7 +30,7 @@ _REQUESTS_TO_DETACH = 16  # in a row: a second fence would only add to the load 
 _JUDGE_EVERY_S = 1.0
 _STRANDED = "stranded"
 # The skips that are judged anew.
-_DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-contested", "loss-not-accepted")
+_DECISIONS = ("cannot-start", "first-start", "until-not-ready", "node-returned", "disk-contested", "loss-not-accepted")
 
 
 class Loss(Enum):

@@ -4,6 +4,7 @@ The fencer checks again before it acts.
 """
 
 from dataclasses import replace
+from functools import partial
 
 from hamgr.api.status import Finding
 from hamgr.cluster.cluster import Cluster
@@ -17,6 +18,7 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import name_of
 from hamgr.nodes.node_life import NodeLife, read_node_life
 from hamgr.nodes.observations import NodeObservations
+from hamgr.protect.watch.first_starts import explain_first_start
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.fenceability import Fenceability, make_judge
 from hamgr.protect.workloads.workload import Placement
@@ -52,7 +54,8 @@ class Permission:
             if read_node_life(self._cluster_state, self._observations, node) is not NodeLife.UP
         ]
         judge = make_judge(catalog.cache, cluster.file, cluster.cib(), catalog, self._settings.power_fence)
-        return replace(judge, nodes=cluster.nodes, down=down, rehearsed=self._rehearsed)
+        explain = partial(explain_first_start, self._cluster_state.first_starts, catalog.cache)
+        return replace(judge, nodes=cluster.nodes, down=down, rehearsed=self._rehearsed, explain_first_start=explain)
 
     def describe_protected(self, node: str) -> tuple[Protected, ...]:
         """Return the protected workloads on the node that some level may fence."""

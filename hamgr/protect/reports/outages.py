@@ -9,6 +9,7 @@ from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.incident import text_of
 from hamgr.api.status import Finding
 from hamgr.cluster.event_recorder import EventRecorder
+from hamgr.cluster.stored_map import StoredMap
 from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.kube.objects import Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import is_of_job, is_ready, node_of
@@ -28,6 +29,7 @@ from hamgr.protect.reports.node_clocks import NodeClocks
 from hamgr.protect.reports.spans import Seen
 from hamgr.protect.reports.writers import has_unreported_rival, is_ended_by, judge_data
 from hamgr.protect.sightings import name_server
+from hamgr.protect.watch.first_starts import was_interrupted
 from hamgr.protect.watch.last_runs import Run
 from hamgr.protect.watch.outage_start import OutageStart
 from hamgr.protect.watch.service_watch import NO_CLAIM, Interruption, ServiceWatch
@@ -54,7 +56,9 @@ class Outages:
         journal: Journal,
         ledgers: Ledgers,
         watch: ServiceWatch,
+        first_starts: StoredMap,
     ) -> None:
+        self._first_starts = first_starts
         self._observations = observations
         self._rehearsed = rehearsed
         self._now = now
@@ -286,6 +290,8 @@ class Outages:
             for at, writer in enumerate(ledger.writers):
                 if writer.uid not in staying and any(is_ended_by(writer, fence) for fence in fences):
                     ledger.writers[at] = replace(writer, is_fenced=True)
+        if was_interrupted(self._first_starts, failover.workload, failover.claims):
+            verdicts.append(DataVerdict.INCOMPLETE)
         if workload is not None and workload.explain_data_outside_claim(self._rehearsed.get(workload.id, ())):
             verdicts.append(DataVerdict.OUTSIDE_CLAIM)
         verdict = DataVerdict.choose_worst(verdicts)

@@ -53,7 +53,17 @@ class Reporter:
         self._watch = watch
         self.journal = Journal(cluster, cluster_state, recorder, rehearsed, now, catalog, tell)
         self._ledgers = Ledgers(cluster_state, observations, recorder, clock, now, catalog, watch.last_runs)
-        self._outages = Outages(observations, recorder, rehearsed, now, catalog, self.journal, self._ledgers, watch)
+        self._outages = Outages(
+            observations,
+            recorder,
+            rehearsed,
+            now,
+            catalog,
+            self.journal,
+            self._ledgers,
+            watch,
+            cluster_state.first_starts,
+        )
         self.overlaps = Overlaps(catalog, self.journal, self._ledgers.note_overlap)
         self._unsure: frozenset[str] = frozenset()  # the workloads that may serve again, for all that hamgr can tell
         self._was_unsure = self._unsure

@@ -38,6 +38,7 @@ class FailoverView:
     unsure: the workloads whose outage is open only because a Ready pod has not answered hamgr.
     unheard: the nodes from which a leader that has just started has had no sign of life.
     answering_nodes: the dead nodes where pods without a disk still serve.
+    first_starts: a notice for each pod that is filling a new disk.
     """
 
     dead_nodes: frozenset[str]
@@ -53,6 +54,7 @@ class FailoverView:
     last_outages: Mapping[str, Downtime] = field(default_factory=dict)
     unheard: frozenset[str] = frozenset()
     answering_nodes: frozenset[str] = frozenset()
+    first_starts: Sequence[Finding] = ()
 
     def is_serving(self, pod: Obj) -> bool:
         is_spared = node_of(pod) in self.answering_nodes and not claims_of(pod)

@@ -47,6 +47,7 @@ from hamgr.threads.chore import Chore
 
 KEY = "reached"
 _IDLE_S, _BUSY_S = 2.0, 0.5
+_FIRST_START_S = 0.2  # a crash so soon after the first start has ended still waits for the eviction
 _RARELY_S = 3600.0
 _SUSPECTED_S, _MANY, _STILL_SUSPECTED_S = 10.0, 30, 60.0  # between accepted connections, before and after so many
 _RETRY_SHARE, _LONGEST_RETRY_S = 0.1, 5.0  # the pause after a failure grows with the failure's age
@@ -68,6 +69,7 @@ class _Target:
     due_at: float
     dialed_at: float = -inf
     answered_at: float = -inf
+    refused_at: float | None = None  # only until its first answer
     accepted: int = 0  # connections since its last quiet hour
     failing_since: float | None = None
     failure: Unanswered | None = None
@@ -141,6 +143,8 @@ class PodDials(Chore):
             self._publish()
         if self._sightings.unanswered:
             self.pause_s = _BUSY_S
+        if not self._sightings.first_starts.isdisjoint(self._sightings.refused_at):
+            self.pause_s = _FIRST_START_S
         if self._reached != self._stored:
             self._record.update(lambda _: {name: list(each) for name, each in self._reached.items()})
             self._stored = dict(self._reached)
@@ -210,6 +214,8 @@ class PodDials(Chore):
             reached = self._reached.get(name_server(target.pod))
             if reached and reached.run not in staying and target.run in staying and target.failing_since is None:
                 return True
+            if uid in sightings.first_starts and target.refused_at == target.dialed_at:  # a refusal costs nothing
+                return True
             if now >= target.due_at or target.dialed_at < sightings.inherited.get(uid, -inf):
                 return True
             has_failed_probe = any(each.last_at > target.dialed_at for each in sightings.probe_events.get(uid, ()))
@@ -255,6 +261,7 @@ class PodDials(Chore):
         name = name_server(target.pod)
         target.accepted = target.accepted + (heard is Heard.ANSWER) if began - target.dialed_at < _RARELY_S else 0
         target.dialed_at = began
+        _note_refusal(target, heard, policies)
         if heard is Heard.ANSWER:
             self._note_service(target, port, policies)
             return
@@ -340,7 +347,10 @@ class PodDials(Chore):
         sightings = self._sightings
         unanswered = {uid: each.failure for uid, each in self._targets.items() if each.failure}
         sightings.answered_at = {uid: each.answered_at for uid, each in self._targets.items() if each.answered_at > 0}
-        if unanswered != sightings.unanswered or self._reached != sightings.reached:
+        refused_at = {uid: each.refused_at for uid, each in self._targets.items() if each.refused_at is not None}
+        has_news = refused_at.keys() != sightings.refused_at.keys()
+        sightings.refused_at = refused_at
+        if has_news or unanswered != sightings.unanswered or self._reached != sightings.reached:
             sightings.reached = dict(self._reached)
             sightings.unanswered = unanswered
             self._wake()
@@ -350,6 +360,15 @@ class PodDials(Chore):
             f"stops accepting connections. {advise_new_manifest()}"
         )
         self.notices = (Finding("network-policies-unseen", text),) if closed else ()
+
+
+def _note_refusal(target: _Target, heard: Heard | None, policies: list[Obj] | None) -> None:
+    """A policy may reject like a closed port. A silence says nothing new."""
+    may_be_hidden = policies is None or bool(policies)
+    if may_be_hidden or heard in (Heard.ANSWER, Heard.STARTING) or target.answered_at > 0:
+        target.refused_at = None
+    elif heard is Heard.REFUSAL:
+        target.refused_at = target.dialed_at
 
 
 def _digest(policies: list[Obj] | None) -> str:

@@ -59,7 +59,7 @@ class Fenceability:
 
     admits_any_node: hamgr watches any other node as soon as it holds a protected disk.
     rehearsed: what the last dry runs and image pulls found, by workload.
-    list_claim_users: as in `Catalog`.
+    list_claim_users: as in `Catalog`. explain_first_start: returns why a placement must stay until its eviction.
     """
 
     cache: Cache
@@ -70,6 +70,7 @@ class Fenceability:
     rehearsed: Mapping[str, Sequence[Finding]] = field(default_factory=dict)
     health: provable.LevelHealth = provable.ALL_HEALTHY
     list_claim_users: Callable[[], Iterable[tuple[Kind, Obj]]] = list
+    explain_first_start: Callable[[Placement], str] = lambda _placement: ""
     _writers: dict[str, ClaimWriters] = field(default_factory=dict, init=False, repr=False)
     _destinations: dict[tuple[str, str], Destinations] = field(default_factory=dict, init=False, repr=False)
 
@@ -118,6 +119,7 @@ class Fenceability:
             dead_nodes=self._list_dead_nodes(placement),
             avoid=self._list_avoided(placement) if candidates else (),
             unsynced=self._explain_missing_consent(placement),
+            first_start=self.explain_first_start(placement),
         )
 
     def _explain_missing_consent(self, placement: Placement) -> str:
