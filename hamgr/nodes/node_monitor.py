@@ -211,6 +211,8 @@ class NodeMonitor:
         is_watched = membership in UP and node not in self.silent_nodes.awaited and self._has_protected_pod(node)
         if is_watched and self._observations.read_signs(node).is_out_of_reach:
             return f"the leader reaches neither a hamgrd nor the kubelet on {node}"
+        if is_watched and node == self._settings.node and self._observations.may_be_mute():
+            return f"no other hamgrd has confirmed that it hears the leader, so clients may not reach {node} either"
         if node in presumed and node != self._settings.node:
             return f"the leader has just started, and has not heard {node} yet"
         return ""

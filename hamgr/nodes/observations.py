@@ -16,7 +16,7 @@ from hamgr.kube.objects import LEASE, NODE
 from hamgr.nodes.heartbeat.hearing import Hearing
 from hamgr.nodes.node_index import NodeIndex
 from hamgr.nodes.node_set import Inventory
-from hamgr.nodes.samples import Channel, Result, SampleLog
+from hamgr.nodes.samples import Channel, Key, Result, SampleLog
 from hamgr.nodes.signs import Signs
 from hamgr.nodes.times import LATE_S, LEASE_AGE_S, PAUSE_S, PROOF_S, REPORTING_S, ROUTINE_S, SUSPECT_S
 from hamgr.nodes.verdict import Facts, Verdict, is_missed_by_majority
@@ -102,6 +102,8 @@ class NodeObservations:
                 continue
             if (self.lost_for_s(node) or 0.0) > PAUSE_S:  # its key may have gone before this leader came
                 self._rejoined_at[node] = self._clock()
+            if node not in self.members or self.members[node].id != info.id:  # those samples were about another key
+                self.samples.drop(node, (Key(Channel.MEMBER_LEASE, each) for each in Result))
             self.members[node] = info
             before = self._last_boot.get(node, info.boot_id)
             if before != info.boot_id:
@@ -249,6 +251,10 @@ class NodeObservations:
             return len(self.members) > 1 and (is_isolated or self._hearing.is_missed_by_older_peers(PROOF_S))
         signs = self.read_signs(node)
         return (signs.unheard_s >= PROOF_S and signs.is_hamgrd_port_silent) or self._hearing.is_alone_unheard(node)
+
+    def may_be_mute(self) -> bool:
+        """Whether this daemon hears others, and none of them has shown for a while that it hears this one."""
+        return self._hearing is not None and self._hearing.measure_unconfirmed_s() >= PROOF_S
 
     def was_in_reach(self, node: str, ago_s: float) -> bool:
         """Whether heartbeats show that the node and another one still reached each other so many seconds ago.

@@ -37,11 +37,15 @@ class Ring:
 
 @dataclass(frozen=True, slots=True)
 class _Heard:
-    """at: when it was read; lived_at: when its sender lived for certain, since it came after that."""
+    """at: when it was read; lived_at: when its sender lived for certain, since it came after that.
+
+    first_at: when the first heartbeat of that process was read.
+    """
 
     beat: Heartbeat
     at: float
     lived_at: float
+    first_at: float
     expected_since: float = -inf
 
     @property
@@ -72,6 +76,7 @@ class Hearing:
         self._peers: frozenset[str] = frozenset()
         self._peers_since: dict[str, float] = {}
         self._looked = self._listening_since = float("-inf")
+        self._confirmed_at = -inf  # when a peer has last shown that it hears this member
 
     def introduce(self, addresses: Iterable[tuple[str, str]]) -> None:
         """The members that there are, (node, address) each: who is heard of nowhere else is forgotten."""
@@ -137,7 +142,10 @@ class Hearing:
             # After that time a lower number is believed too: etcd was restored from a backup.
             if last is not None and beat.number <= last.beat.number and at - last.at < ROUTINE_S:
                 return False
-            self._heard[beat.node] = _Heard(beat, at, self._looked if asked_at is None else asked_at)
+            first_at = last.first_at if last is not None and last.beat.incarnation == beat.incarnation else at
+            self._heard[beat.node] = _Heard(beat, at, self._looked if asked_at is None else asked_at, first_at)
+            if at - first_at >= PAUSE_S and beat.silent.keys().isdisjoint((beat.node, self._me.node)):
+                self._confirmed_at = at
             is_new = beat.node not in self._addresses
             self._addresses[beat.node] = beat.address
             if is_new:
@@ -309,6 +317,14 @@ class Hearing:
         with self._lock:
             older = [node for node, since in self._peers_since.items() if self._looked - since >= STALE_S + PAUSE_S]
         return min((reports[node] for node in older if node in reports), default=0.0) >= for_s
+
+    def measure_unconfirmed_s(self) -> float:
+        """Return for how long no peer has shown that it hears this member; 0 while none is heard.
+
+        A new process needs a second to say that it hears nobody, and counts that only from its own start.
+        """
+        with self._lock:
+            return self._looked - max(self._confirmed_at, self._listening_since) if self._list_current() else 0.0
 
     def list_missed_by_others(self) -> set[str]:
         """Return the peers that another member misses now. The leader may be that one."""

@@ -198,3 +198,19 @@ def test_a_new_peer_hides_no_cut_until_it_has_had_time_to_miss_this_member():
         if now >= 10 and hearing.is_missed_by_older_peers(3):
             missed_at.append(now)
     assert missed_at == [10, 11, 12, 13, 14]
+
+
+def test_a_new_peer_confirms_nothing_until_it_has_had_time_to_say_that_it_hears_nobody():
+    hearing = listening(10)
+    assert hearing.measure_unconfirmed_s() == 0
+    hearing.note(beat("n2"), 10)
+    assert hearing.measure_unconfirmed_s() == 10
+    hearing.note(beat("n2", 2, silent={"n2": 1.0}), 11)
+    hearing.listened(11)
+    assert hearing.measure_unconfirmed_s() == 11
+    hearing.note(beat("n2", 1, incarnation=11), 12)
+    hearing.listened(12)
+    assert hearing.measure_unconfirmed_s() == 12
+    hearing.note(beat("n2", 2, incarnation=11), 13)
+    hearing.listened(13)
+    assert hearing.measure_unconfirmed_s() == 0

@@ -13,7 +13,7 @@ from hamgr.nodes.heartbeat.hearing import Hearing
 from hamgr.nodes.heartbeat.message import Heartbeat
 from hamgr.nodes.observations import NodeObservations
 from hamgr.nodes.probes import LeaseSamples
-from hamgr.nodes.samples import SampleLog
+from hamgr.nodes.samples import Channel, Key, Result, SampleLog
 from hamgr.nodes.verdict import Limits, judge
 from hamgr.store.values import Change, Entry, Snapshot
 
@@ -202,3 +202,14 @@ def test_a_node_that_was_gone_before_this_leader_came_gets_time_to_renew_its_lea
 
     now[0] += 20
     assert "has not reported to Kubernetes" in observations.host("n1").kubelet
+
+
+def test_a_missed_renewal_of_an_earlier_member_key_says_nothing_of_the_next():
+    samples = SampleLog(lambda: 100.0)
+    observations = NodeObservations(NOBODY, None, samples)
+    for at in (99.0, 99.5):
+        samples.add("n1", Key(Channel.MEMBER_LEASE, Result.ASKED), at)
+        samples.add("n1", Key(Channel.MEMBER_LEASE, Result.SILENCE), at)
+    assert observations.read_signs("n1").has_missed_member_lease
+    observations.note([Change("members/n1", Entry({"node": "n1", "boot_id": "b"}, 2, 2))])
+    assert not observations.read_signs("n1").has_missed_member_lease
