@@ -71,6 +71,7 @@ class Failover:
         self.served: tuple[float, int] | None = None  # that pod's longest run, and its restarts before that
         self.stage: object = ()  # of `Symptoms.unchanged_s`
         self.stage_since = 0.0  # monotonic
+        self.unattached_at = -inf  # monotonic: when one of its disks was last seen waiting for its attach
 
     def list_ledgers(self) -> list[str]:
         """Return the claims under which its outage is entered."""

@@ -18,11 +18,13 @@ from hamgr.fencing.fencer.reasons import SICK_NODE, reason
 from hamgr.fencing.fencer.records import FenceRecord, Outcome
 from hamgr.fencing.fencer.topology import LevelConfig
 from hamgr.fencing.fences import Fences
-from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.cache import NODE_LEASES
+from hamgr.kube.objects import LEASE, NODE, POD, VOLUME_ATTACHMENT, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import address_of, ended_cleanly, grace_of, has_ended, has_run, node_of
 from hamgr.kube.volumes import Attachment, attachment_of, claims_of
 from hamgr.nodes.observations import NodeObservations
+from hamgr.nodes.times import REPORTING_S
 from hamgr.protect.failover.failover import Failover
 from hamgr.protect.failover.holders import Holders
 from hamgr.protect.failover.permission import Permission
@@ -97,6 +99,8 @@ class Moves:
             return None
         pod = max(placement.users, key=lambda each: (has_run(each), is_terminating(each)), default=None)
         attachments = self._list_attachments(placement, placement.claims)
+        if not all(each.attached for each in attachments):
+            failover.unattached_at = self._clock()
         moves = self._list_moves(failover, records)
         failure = self._sightings.unanswered.get(uid_of(pod)) if pod else None
         if failure and failure.has_spoken:  # "starting up" forbids a move, like any other answer
@@ -120,11 +124,20 @@ class Moves:
             disks=tuple(view for pv, view in self._observations.host(node).disks.items() if pv in volumes),
             volumes=volumes,
             attachments=attachments,
+            clock_lag_s=self._measure_clock_lag_s(node),
+            attached_s=self._clock() - failover.unattached_at,
             is_awaited=pod is not None or any(not placement.claims.isdisjoint(claims_of(each)) for each in others),
             was_stopped=was_stopped,
             orphan_grace_s=0.0 if was_stopped or pod else self._measure_orphan_grace_s(placement),
         )
         return self._add_history(seen, workload, pod, moves) if pod else seen
+
+    def _measure_clock_lag_s(self, node: str) -> float:
+        """Return by how much the clock of a node that reports is behind the leader's, if that is plain."""
+        lease = self._catalog.cache.get(LEASE, node, NODE_LEASES) or {}
+        renewed_at = parse_time((lease.get("spec") or {}).get("renewTime"))
+        lag_s = self._now() - renewed_at - (self._observations.read_signs(node).lease_age_s or 0.0)
+        return lag_s if renewed_at and lag_s > REPORTING_S else 0.0
 
     def _note_stage(self, failover: Failover, stage: object) -> None:
         """Any progress begins the waits for a fault anew."""

@@ -34,6 +34,7 @@ _LONGEST_MOUNT_RETRY_S, _SANDBOX_RETRY_S = 125.0, 20.0
 _RESTART_S = 3.0  # by which the next run of a server may precede the news that the last one has ended
 _RECALL_S = 5.0  # by then a new leader has read which pods the last one reached
 _EARLY_EVIDENCE_S = 120.0  # probes fail for a while before the outage shows
+_OF_CONTROL_PLANE = ("FailedScheduling", "Scheduled", "FailedAttachVolume", "SuccessfulAttachVolume")
 _ENDED_BY_KUBELET = (0, 137, 143)
 _NO_SPACE = re.compile(r"no space left|disk (is )?full|table \S+ is full|disk quota exceeded", re.IGNORECASE)
 _OVERLOAD = re.compile(r"timed out|timeout|deadline exceeded|too many (connections|clients)", re.IGNORECASE)
@@ -85,6 +86,8 @@ class Symptoms:
     pod: None if only the disks are left. unchanged_s: for how long this leader has seen this pod down in this stage.
     node_fault: what is wrong with the whole node. disks: what that node's hamgrd has found wrong with the disks.
     volumes: the names of their PersistentVolumes. is_awaited: another pod waits for them.
+    attached_s: for how long they have been attached; infinite if this leader has not seen their attach.
+    clock_lag_s: by how much that node's clock is behind.
     crashes: the restarts since the pod served; None if it never has.
     moved_from: the node that it has recently left for a crash loop. was_stopped: a move has stopped its pod here.
     is_dialed: hamgr has reached the server before and can try again. answered_at: when this pod last answered.
@@ -104,6 +107,8 @@ class Symptoms:
     disks: tuple[DiskView, ...] = ()
     volumes: tuple[str, ...] = ()
     attachments: tuple[Attachment, ...] = ()
+    attached_s: float = inf
+    clock_lag_s: float = 0.0
     is_awaited: bool = False
     crashes: int | None = None
     moved_from: str = ""
@@ -191,13 +196,22 @@ def _check_node(seen: Symptoms, pod: Obj, servers: list[Server]) -> Fault | None
 
 
 def _check_start(seen: Symptoms, pod: Obj) -> Fault | None:
-    if find_running_disk_user(pod) or not (step := _find_failed_step(seen, pod)):
+    if find_running_disk_user(pod) or not (step := _find_failed_step(_redate_events(seen), pod)):
         return None
     if earlier := seen.failed_starts.get(step):
         describe = f"kubectl -n {pod['metadata']['namespace']} describe pod {name_of(pod)}"
         text = f"the fault has followed it: neither {earlier} nor {seen.node} can {step}. Run `{describe}`"
         return Fault(Cause.WORKLOAD, text, step=step)
     return Fault(Cause.FAILED_START, f"node {seen.node} cannot {step}", step=step)
+
+
+def _redate_events(seen: Symptoms) -> Symptoms:
+    """By a clock that is behind, the kubelet's errors would all seem to have ended long ago."""
+    events = []
+    for event in seen.events:
+        lag_s = 0.0 if event.reason in _OF_CONTROL_PLANE else seen.clock_lag_s
+        events.append(replace(event, first_at=event.first_at + lag_s, last_at=event.last_at + lag_s))
+    return replace(seen, events=tuple(events))
 
 
 def _find_failed_step(seen: Symptoms, pod: Obj) -> str:
@@ -213,6 +227,8 @@ def _find_failed_step(seen: Symptoms, pod: Obj) -> str:
         return ""
     # A Secret or ConfigMap that cannot be mounted would be missing on every node.
     mounts = [e for e in seen.events if e.reason in ("FailedMount", "FailedMapVolume") and _names_disk(e, seen)]
+    if all(each.last_at < seen.now - seen.attached_s for each in mounts):  # no node can mount a disk before its attach
+        mounts = []
     errors = [each for each in mounts if not _STILL_WORKING.search(each.message)]
     changes_owner = "fsGroup" in (pod["spec"].get("securityContext") or {})
     if _keeps_failing(seen, errors, START_ERRORS_S, _LONGEST_MOUNT_RETRY_S) or (
@@ -233,7 +249,9 @@ def _keeps_failing(seen: Symptoms, errors: list[PodEvent], for_s: float, longest
         return False
     first = min(each.first_at for each in errors)
     last = max(each.last_at for each in errors)
-    is_latest = all(each.last_at <= last for each in seen.events)
+    # The control plane has its own clock, so its Events would stay the latest for a leader whose clock is behind.
+    later = (each for each in seen.events if each.last_at > last)
+    is_latest = all(each.reason in _OF_CONTROL_PLANE and each.last_at > seen.now + SETTLE_S for each in later)
     return is_latest and last - first >= for_s and seen.now - last <= min(last - first, longest_retry_s)
 
 

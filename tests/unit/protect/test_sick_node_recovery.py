@@ -13,7 +13,8 @@ from hamgr.api.incident import text_of
 from hamgr.fencing.fencer.history import surplus
 from hamgr.fencing.fencer.reasons import reason
 from hamgr.kube.nodes import CSI_NODE_IDS, SICK
-from hamgr.kube.objects import DEPLOYMENT, NODE, POD
+from hamgr.kube.objects import DEPLOYMENT, LEASE, NODE, POD
+from hamgr.kube.pod_events import PodEvent
 from hamgr.leader.requests.protected import sample_readiness
 from hamgr.protect.sightings import Reached, Unanswered, name_run
 
@@ -761,6 +762,37 @@ def test_a_start_that_keeps_failing_tries_the_next_node(starting, reason, messag
     starting.pass_time(8)
     assert (starting.list_moves(), "is down on n2 (starting)" in starting.read_status()) == ([], True)
     starting.add_event(reason, message, "db-2", for_s=16)
+    starting.pass_time(1)
+    assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
+
+
+def test_mount_errors_count_only_once_one_has_followed_the_attach(starting):
+    starting.attach("db", "n2", attached=False)
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=8)
+    starting.pass_time(8)
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=16)
+    starting.pass_time(2)
+    starting.attach("db", "n2", attached=True)
+    starting.pass_time(10)
+    assert starting.list_moves() == []
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=28)
+    starting.pass_time(1)
+    assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
+
+
+def test_a_clock_that_was_set_back_does_not_hide_mount_errors_behind_the_schedulers_event(starting):
+    starting.add_event("Scheduled", "Successfully assigned", "db-2")
+    starting.pod_events["db-2"] = [replace(each, last_at=starting.time + 3600) for each in starting.pod_events["db-2"]]
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=16)
+    starting.pass_time(1)
+    assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
+
+
+def test_mount_errors_count_on_a_node_whose_clock_is_behind(starting):
+    metadata = {"name": "n2", "namespace": "kube-node-lease"}
+    starting.kube.put(LEASE, {"metadata": metadata, "spec": {"renewTime": text_of(starting.time - 600)}})
+    errors = PodEvent("FailedMount", NO_PLUGIN, starting.time - 616, starting.time - 600, "main")
+    starting.pod_events["db-2"] = [errors]
     starting.pass_time(1)
     assert starting.list_moves() == [("n2", "failed-start", STOP_FIRST)]
 
