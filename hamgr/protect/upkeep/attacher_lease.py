@@ -59,6 +59,8 @@ class AttacherLease(Chore):
         """Whether to wait with replacing the node's attacher: one that finds the Lease held sleeps for up to 11 s."""
         if node in self._cleared or node not in map(node_of, self._attachers.values()):
             return False
+        if all(attachment_of(each).node not in self._lost for each in self._cache.list(VOLUME_ATTACHMENT)):
+            return False  # the Lease is released only for a detach from a lost node
         return self._clock() < max(self._lost[node], self._release_at.get(node, -inf)) + _HOLD_S
 
     def run_once(self) -> None:

@@ -149,6 +149,13 @@ def test_the_replacement_does_not_wait_for_a_lease_that_is_held_elsewhere_or_can
     assert not unread.is_release_ahead("n1")
 
 
+def test_the_replacement_does_not_wait_if_no_lost_node_has_a_disk():
+    cluster = lose_holder_before_its_detach()
+    assert cluster.chore.is_release_ahead("n1")
+    cluster.cache.remove(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n1"))
+    assert not cluster.chore.is_release_ahead("n1")
+
+
 def test_the_next_holder_of_the_lease_is_reported_once():
     cluster = Cluster()
     cluster.list_releases(6)
