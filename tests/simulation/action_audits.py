@@ -36,6 +36,7 @@ _FLIGHT_S = 0.1  # from sending a request to its effect
 _LAST_LOOK_S = 0.25  # from the fencer's last read to its request
 _NEWS_S = 1.5  # until the leader has seen a change through its watches
 _TOGETHER_S = 0.1  # nodes that fall silent within this time are lost together
+_MISSED_S = 1.1  # until heartbeats are missed: 0.6 s from the look that read the last one, and until the next look
 _VERDICT_S = 20.0  # of silence, by when even a new leader has declared a node lost
 
 
@@ -247,8 +248,8 @@ class ActionAudits:
         for name in members:
             machine = self._world.machines[name]
             silent_s = _measure_silence_s(machine, at)
-            unseen_s = 0.0 if name == node or has_hamgrd(machine, at - silent_s) else LEASE_LATE_S
-            if silent_s > max(least_s, unseen_s) and not self._was_fenced(name, at):
+            unseen_s = _MISSED_S if has_hamgrd(machine, at - silent_s) else LEASE_LATE_S
+            if silent_s > max(least_s, 0.0 if name == node else unseen_s) and not self._was_fenced(name, at):
                 lost.append(name)
         if 2 * len(lost) > len(members):
             self._report(MOST_NODES_LOST, f"hamgr began a fence of {node} while {' and '.join(lost)} were lost", at)

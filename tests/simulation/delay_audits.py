@@ -11,8 +11,9 @@ from fixtures.protected_campaign.twists import NEW_LEADER_S
 
 from hamgr.kube.objects import is_terminating
 from hamgr.kube.pods import grace_of, has_ended, node_of
-from hamgr.kube.volumes import claims_of
-from simulation.model.api import ATTACHMENTS, PODS
+from hamgr.kube.volumes import claims_of, in_use
+from simulation.model.api import ATTACHMENTS, NODES, PODS
+from simulation.model.pod_worker import name_volume
 from simulation.truth import ABSENT, SILENT, UNREACHABLE
 
 NO_REASON = "no reason"
@@ -89,7 +90,15 @@ class DelayAudits:
             return "the attacher starts" if any(self._is_sound(node_of(pod)) for pod in attachers) else NO_REASON
         if own and all(self._is_sound(each["spec"]["nodeName"]) for each in own):
             return "a working kubelet stops or starts the server"
+        if own and all(map(self._is_unmount_unreported, own)):
+            return "a working kubelet has yet to report the unmount"
         return NO_REASON
+
+    def _is_unmount_unreported(self, attachment):
+        machine = self._world.machines[attachment["spec"]["nodeName"]]
+        handle = attachment["spec"]["source"]["persistentVolumeName"]
+        is_listed = name_volume(handle) in in_use(self._api.find(NODES, machine.name) or {})
+        return is_listed and handle not in machine.mounts and self._truth.find_trouble(machine)[0] == UNREACHABLE
 
     def _is_sound(self, node):
         return bool(node) and not self._truth.find_trouble(self._world.machines[node])[0]

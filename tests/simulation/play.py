@@ -2,7 +2,9 @@
 
 import time
 from contextlib import ExitStack
+from math import inf
 
+from fixtures.failover_audits import Gap
 from fixtures.protected_campaign.play import STAYS_DOWN, Play
 from fixtures.protected_campaign.schedules import SLOW_START_S, Case, Order, Schedule
 
@@ -131,8 +133,12 @@ class SimulatedPlay(Play):
 
     def _audit_reports(self, workload, incidents):
         unseen_s = self._fault.unseen_s if self._is_sick else 0
-        is_stepped = any(each.clock_steps for each in self._cluster.sandbox.machines.values())
-        reports = Reports(workload, self._cluster.statuses, self._twists.blind, unseen_s, has_wrong_clocks=is_stepped)
+        machines = self._cluster.sandbox.machines.values()
+        is_stepped = any(each.clock_steps for each in machines)
+        silences = {each.name: [Gap(began, ended or inf) for began, ended in each.silences] for each in machines}
+        reports = Reports(
+            workload, self._cluster.statuses, self._twists.blind, unseen_s, silences, has_wrong_clocks=is_stepped
+        )
         for each in workload.downtimes:
             self._note(f"no server of {workload.name} works for {each.ended - each.began:.1f} s", each.began)
         yield from reports.audit_outages([outage for each in incidents for outage in each.outages])

@@ -19,6 +19,7 @@ _ROUNDING_S = 1.0  # Kubernetes' timestamps have whole seconds
 _NOTICE_S = 5.0  # for a kubelet to report a change, and a leader to publish it
 _OLDEST_SIGN_S = 67.0  # a bound begins a renewal before the last Lease, and the node is NotReady 55 s after that
 _PUBLISHED_S = 2.5  # from the end of an outage to the next status
+_NOTED_S, _NOTED_SHARE = 3.0, 0.05  # between a leader's notes that an outage lasts; the pause grows with its age
 _RETURN_S = 15.0  # until hamgr trusts a node or a pod again
 
 
@@ -51,10 +52,12 @@ class Reports:
     """Compares what hamgr has said about one workload with the truth.
 
     blind: the times in which news were kept from hamgr. unseen_s: for how long the fault shows no sign.
+    silences: by node, the times in which its machine was off, frozen or cut off.
     has_wrong_clocks: the kubelets' timestamps may be useless.
     """
 
-    def __init__(self, workload, statuses, blind, unseen_s, *, has_wrong_clocks=False):
+    def __init__(self, workload, statuses, blind, unseen_s, silences, *, has_wrong_clocks=False):
+        self._silences = silences
         self._has_wrong_clocks = has_wrong_clocks
         self._workload, self._name, self._statuses, self._blind = workload, workload.id, statuses, blind
         self._unseen_s, self._writes = unseen_s, list_times(workload.list_writes())
@@ -100,9 +103,11 @@ class Reports:
         """hamgr cannot know whether a server worked during a silence that ended before its verdict."""
         took_s, blind_s = downtime.ended - downtime.began, sum(each.took_s for each in self._blind)
         near = Gap(downtime.began, downtime.ended + _NOTICE_S + blind_s)
+        spans = [each for each in spans if not self._is_of_later_downtime(each[0], downtime)]
         fact = f"{self._name} was down from {self._format(downtime)}"
         if not any(_overlap_s(span, near) for span, _ in spans):
-            if downtime.last is downtime.next and downtime.overdue_s <= _EDGE_S + blind_s:
+            has_survivor = downtime.next is not None and downtime.next.began <= downtime.began
+            if has_survivor and downtime.overdue_s <= _EDGE_S + blind_s:
                 return
             least = (span for span, is_upper_bound in spans if not is_upper_bound)  # rounding can shorten them to 0 s
             # Without true timestamps, an outage that no leader has seen can only be dated by its discovery.
@@ -117,6 +122,10 @@ class Reports:
         if all(is_upper_bound for _, is_upper_bound in own) and said_s < took_s - _EDGE_S:
             yield f"{UNDERSTATED}: {fact}, and hamgr says at most {[self._format(span) for span, _ in own]}"
 
+    def _is_of_later_downtime(self, span, downtime):
+        is_later = span.began > downtime.ended + _NOTICE_S
+        return is_later and any(_overlap_s(span, each) for each in self._downtimes)
+
     def _audit_said_down(self, downtime, spans):
         """Even an "at least" must cover the time in which the workload was down and the status said so."""
         said_s = 0.0
@@ -126,9 +135,18 @@ class Reports:
             if both.took_s > 0 and said.began >= downtime.began:  # an older status tells of the outage before
                 said_s += both.took_s
                 missing_s += both.took_s - sum(_overlap_s(both, span) for span in spans)
+        if self._has_lost_leader(downtime):
+            missing_s -= max(_NOTED_S, _NOTED_SHARE * said_s)
         if missing_s > _PUBLISHED_S * max(sum(_overlap_s(downtime, span) > 0 for span in spans), 1):
             fact = f"the status said for {said_s:.1f} s that {self._name} was down, within {self._format(downtime)}"
             yield f"{SHRUNK}: {fact}, and the incident leaves out {missing_s:.1f} s of that"
+
+    def _has_lost_leader(self, downtime):
+        """Return whether the downtime has ended unseen. The next leader knows only what the last one had stored."""
+        for (at, status), (next_at, following) in pairwise(self._statuses):
+            if status.token != following.token and downtime.began < at < downtime.ended < next_at:
+                return True
+        return False
 
     def _list_said_down(self):
         """A status holds until the same leader publishes the next one."""
@@ -157,18 +175,24 @@ class Reports:
     def _find_downtime(self, at):
         return next((each for each in self._downtimes if each.began <= at <= each.ended), None)
 
-    def _measure_known_down_s(self, at):
-        """Return for how long hamgr could have known by then that the workload is down."""
+    def _measure_known_down_s(self, at, leader=""):
+        """Return for how long hamgr could have known by then that the workload is down.
+
+        A leader that was cut off itself cannot count that time as another node's silence.
+        """
         if (downtime := self._find_downtime(at)) is None:
             return 0.0
         unseen_s = max(self._unseen_s, downtime.unseen_s)
-        return at - downtime.began - self._measure_blind_s(Gap(downtime.began, at)) - unseen_s
+        down = Gap(downtime.began, at)
+        if leader != downtime.last.machine.name:
+            unseen_s += sum(_overlap_s(each, down) for each in self._silences.get(leader, ()))
+        return down.took_s - self._measure_blind_s(down) - unseen_s
 
     def audit_statuses(self):
         for at, status in self._statuses:
             if at < self._began or not (said := next((w for w in status.protected if w.id == self._name), None)):
                 continue
-            down_s = self._measure_known_down_s(at)
+            down_s = self._measure_known_down_s(at, status.leader)
             if down_s > _NOTICE_S and _is_ok(status, said, self._find_downtime(at).last.machine.name):
                 yield f"{FALSE_OK}: at {at - self._began:.1f} s, {self._name} had been down for {down_s:.1f} s"
                 return

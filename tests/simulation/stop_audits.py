@@ -60,6 +60,7 @@ class StopAudits:
         is_ordered = blow.pod is None or is_terminating(blow.pod) or None in readiness
         dark_s = max(silent_s, absent_s if is_ordered else min(absent_s, at - greeted_at))
         dark_s = max(dark_s, min(self._measure_hidden_s(machine, at), at - greeted_at))
+        dark_s = max(dark_s, _measure_abandoned_s(machine, at))
         least_s = _SILENCE_S if has_hamgrd(machine, at - dark_s) else _DIAL_S
         is_slow = (self._schedule.is_cloud or not has_disk) and None not in readiness  # a deleted Node gets no wait
         return dark_s >= (_LONG_SILENCE_S if is_slow else least_s)
@@ -72,6 +73,19 @@ class StopAudits:
         if any(self.ports_closed_at < each < at - _LAST_LOOK_S for each in machine.renewals):
             return 0.0
         return min(_measure_s(machine.stalls, at), at - self.ports_closed_at)
+
+
+def _measure_abandoned_s(machine, at):
+    """Return for how long no other node has reached a machine that now looks crashed.
+
+    Its hamgrd has been killed, and its kubelet has not renewed its Lease since.
+    """
+    last = next((each for each in reversed(machine.daemons) if each.joined_at < at - _LAST_LOOK_S), None)
+    if last is None or last.ended > at or last.exit_code == 0:
+        return 0.0
+    if any(last.ended < each < at - _LAST_LOOK_S for each in machine.renewals):
+        return 0.0
+    return _measure_s(machine.isolations, at)
 
 
 def _audit_stop(blow, server, signs):

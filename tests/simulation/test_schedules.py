@@ -77,20 +77,6 @@ def test_the_scenarios_that_once_failed_are_clean():
     assert list_failures(simulate(*sorted(SCENARIOS.glob("found/*")))) == []
 
 
-@pytest.mark.parametrize(
-    ("name", "rule"),
-    [
-        ("kubelet-stalls-before-its-first-report", "unclean-stop"),  # of a server that has only just begun to greet
-        ("most-nodes-go-with-a-deleted-one", "acts-without-most-nodes"),  # a deleted node is lost before the others
-        ("slow-shutdown-on-a-cut-off-leader", "slower-than-twin"),  # the detach waits for the kubelet's next report
-    ],
-)
-def test_an_open_fault_fails_only_its_own_audit(name, rule):
-    """These faults are not fixed. Whether they show depends on the order of the threads."""
-    (result,) = simulate(SCENARIOS / "open" / f"{name}.yaml")
-    assert {each.partition(":")[0] for each in result["found"]} <= {rule}
-
-
 def test_a_scenario_file_describes_its_schedule_completely():
     schedules = list(map(draw_schedule, (*FIXED_SEEDS, 1, 2, 1001)))
     assert [parse_scenario(format_scenario(each)) for each in schedules] == schedules

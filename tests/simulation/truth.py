@@ -7,7 +7,7 @@ from fixtures.failover_audits import Gap
 
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import name_of
-from hamgr.kube.pods import address_of
+from hamgr.kube.pods import address_of, is_ready
 from simulation.model.api import NODES, PODS
 from simulation.model.machine import CSI, DEAF, MUTE, POD_NETWORK, RUNTIME
 
@@ -39,10 +39,10 @@ class Truth:
         self._world.api.listeners[NODES].append(self._note_node)
 
     def _note_node(self, event):
-        is_ready = event.new and condition(event.new, "Ready").get("status") == "True"
+        state = event.new and condition(event.new, "Ready").get("status") == "True"
         changes = self._readiness.setdefault(name_of(event.new or event.old), [(-inf, True)])
-        if changes[-1][1] != is_ready:
-            changes.append((time.time(), is_ready))
+        if changes[-1][1] != state:
+            changes.append((time.time(), state))
 
     def list_readiness(self, node, span):
         """Return the states that the Node had in that time."""
@@ -95,7 +95,7 @@ class Truth:
         if self._schedule.hides_servers or not (server.can_greet() and machine.has_pod_network()):
             return False
         pod = self._world.api.find(PODS, server.pod_name, "default")
-        if pod is not None and not address_of(pod):  # its kubelet has not reported where it listens
+        if pod is not None and not (address_of(pod) and is_ready(pod)):  # no Service sends clients there
             return False
         others = (each.machine for each in self.list_fit_daemons() if each.machine is not machine)
         return any(
@@ -123,10 +123,13 @@ class Truth:
             return False
         return not trouble or age_s > self.bound_verdict_s(server.machine, has_disk=bool(server.mounts))
 
-    def bound_unseen_s(self, machine):
+    def bound_unseen_s(self, server):
         """Return for how long an outage that begins now shows no sign, because no heartbeat can be missed."""
+        machine = server.machine
         if any(each.exit_code != 0 for each in machine.daemons[-1:]):
             return 0.0
+        if _name_trouble(machine) == UNREACHABLE and not server.mounts:
+            return inf  # hamgr does not dial such a pod, and a silent kubelet's port alone may be a firewall
         return {SILENT: LEASE_LATE_S, ABSENT: LEASE_LATE_S, UNREACHABLE: _KUBELET_ROUND_S}.get(
             _name_trouble(machine), 0
         )

@@ -117,7 +117,7 @@ class WatchedWorkload(Workload):
             if any(map(self._is_ready, working)):
                 self._writes.append(Write(int(now * 1e9)))
             if last and not working:
-                self.downtimes.append(Downtime(now, last, unseen_s=self.truth.bound_unseen_s(last.machine)))
+                self.downtimes.append(Downtime(now, last, unseen_s=self.truth.bound_unseen_s(last)))
             elif working and not last and self.downtimes:
                 over = self.downtimes[-1]
                 over.ended, over.next = now - _PACE_S, over.last if over.last in working else working[-1]

@@ -7,7 +7,6 @@ from math import inf
 from pathlib import Path
 
 from fixtures.protected_campaign.schedules import SLOW_START_S
-from hamgr_sandbox.controllers.events import timestamp
 
 from hamgr.daemon.notify import Notifier
 from hamgr.daemon.settings import Settings
@@ -83,7 +82,9 @@ class Container:
         self.end(code)
 
     def end(self, code):
-        self.is_running, self.is_listening, self.exit_code, self.finished_at = False, False, code, timestamp()
+        self.is_running, self.is_listening, self.exit_code = False, False, code
+        by_own_clock = time.gmtime(time.time() + sum(self.machine.clock_steps))
+        self.finished_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", by_own_clock)
         self.release_disk()
         self.process.kill()
         self.machine.containers.remove(self)

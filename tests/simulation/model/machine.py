@@ -26,6 +26,7 @@ class Machine:
     """silences: when the machine was off, frozen or cut off, as [from, to]; the last may have no end yet.
 
     absences: likewise, when its kubelet could not report, for such a silence or for a fault of its own.
+    isolations: likewise, when no connection between it and another node could work.
     stalls: likewise, when its hamgrd was frozen. renewals: when its kubelet has renewed its Lease.
     daemons: each hamgrd that has run there.
     paused: the processes that are frozen although the machine may run.
@@ -38,6 +39,7 @@ class Machine:
         self.faults, self.is_silent, self.silences = {OFF}, True, [[time.time(), None]]
         self.absences = [[time.time(), None]]
         self.stalls = [[time.time(), time.time()]]
+        self.isolations = [[time.time(), time.time()]]
         self.renewals = []
         self.mounts, self.containers, self.kubelet, self.daemons = {}, [], None, []
         self.paused, self.clock_steps, self._cut_links, self._causes = [], [], [], Counter()
@@ -54,6 +56,7 @@ class Machine:
         self.faults = self.faults | {fault} if is_on else self.faults - {fault}
         self.is_silent = not self.faults.isdisjoint((OFF, FROZEN, CUT, SEVERED))
         _extend_spans(self.silences, is_on=self.is_silent)
+        _extend_spans(self.isolations, is_on=not self.faults.isdisjoint((MUTE, DEAF)))
         self.update_processes()
         self.announce()
 

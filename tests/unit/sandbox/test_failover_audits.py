@@ -148,3 +148,8 @@ def make_incident(since, until, *, is_certain, served=True):
 )
 def test_an_overlap_needs_a_warning_and_no_incident_in_it_may_vouch_for_the_data(incidents, warned_at, rules):
     assert list_rules(audits.audit_data_verdict("db", TWO_NEW, incidents, warned_at)) == rules
+
+
+@pytest.mark.parametrize(("unlabeled", "rules"), [((0, 1000), []), ((0, 100), [audits.OVERLAP_UNREPORTED])])
+def test_only_an_overlap_that_ends_before_the_label_is_back_needs_no_warning(unlabeled, rules):
+    assert list_rules(audits.audit_data_verdict("db", TWO_NEW, [], [], audits.Gap(*unlabeled))) == rules

@@ -1,4 +1,4 @@
-# The server listens at an address that no hamgrd can know.
+# The server greets, but its pod never becomes Ready, so it serves no client.
 seed: 2100103
 nodes: 3
 fault: none

@@ -1,5 +1,5 @@
-# A deleted node is lost after one dial, when the others have been silent for less than a second.
-seed: 9310245
+# A deleted node is lost after one dial, before the others' heartbeats can be missed.
+seed: 29310245
 nodes: 4
 fault: crash
 cases:

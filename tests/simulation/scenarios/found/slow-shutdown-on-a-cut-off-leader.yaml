@@ -1,5 +1,5 @@
-# The move waits for a handover, for its evidence, and for the server's own shutdown.
-seed: 9310334
+# The move waits for a handover, its evidence, the server's shutdown, and the report of the unmount.
+seed: 19310334
 nodes: 3
 fault: none
 cases:
