@@ -66,7 +66,7 @@ CASES = {
     "pair": Case("Replicated pair", ETCD, "pair"),
     "large-pair": Case("Large and saturated, as a pair", GUIDE, "large-pair", versus="large"),
     "large-pair-spare": Case("The same, with a third node", GUIDE._replace(nodes=3), "large-pair"),
-    "large-pair-replica": Case("That pair, with failover: replica", GUIDE, "large-pair-replica", "patroni"),
+    "large-pair-replica": Case("Large, as a pair with failover: replica", GUIDE, "large-pair-replica", "patroni"),
     "plain": Case("Small, without hamgr", PLAIN, "plain", stays_down=True, most_faults=1),
     "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
     "patroni": Case("Small PostgreSQL pair under Patroni", PLAIN, PATRONI),
@@ -82,7 +82,7 @@ CASES = {
     "light": Case("Protected, light profile on three nodes", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
 }
-CHARTED = ("protected", "attacher", "large", "large-tuned", "large-pair", "large-pair-replica", "patroni", "plain")
+CHARTED = ("protected", "attacher", "large", "large-tuned", "large-pair-replica", "patroni", "plain")
 """The README's bars, in their order."""
 
 

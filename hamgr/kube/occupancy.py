@@ -152,10 +152,6 @@ class Fit:
         """Return the part of `check_start` that goes by requests and ports."""
         return next(self._check_room(node, lambda other: self._gives_way(other, node)), Misfit())
 
-    def explain_free_room(self, node: str) -> str:
-        """Return why it does not fit into the room that is free now."""
-        return next(self._check_room(node, lambda _: False), Misfit()).why
-
     def explain_affinity(self, node: str) -> str:
         return next(self._rules.explain_affinity(node, lambda other: other.is_parked or other.is_leaving), "")
 
@@ -164,7 +160,8 @@ class Fit:
 
     def explain_parking(self, node: str) -> str:
         """A parked pod displaces nothing. The rules concern only pods that run."""
-        return next(self._explain_rules(node, lambda other: other.is_parked), "") or self.explain_free_room(node)
+        why = next(self._explain_rules(node, lambda other: other.is_parked), "")
+        return why or next(self._check_room(node, lambda _: False), Misfit()).why
 
     def select_victims(self, node: str, parked: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
         """Return which of these parked pods must go, by namespace and name. They go before any pod is preempted."""

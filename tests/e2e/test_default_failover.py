@@ -8,14 +8,14 @@ import yaml
 from fixtures.long import long_but
 from fixtures.mariadb_cluster import SetCluster, quiet_display, running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
-from hamgr_sandbox.campaign.tails import delay_recovery
+from hamgr_sandbox.campaign.slow_recovery import delay_recovery
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.examples import REPLICATED, read_example
 
 from hamgr.api.codes import NO, YES
 from hamgr.api.verdict import Verdicts
-from hamgr.kube.objects import LABEL_INSTANCE, labels_of, uid_of
+from hamgr.kube.objects import LABEL_INSTANCE, labels_of, name_of, uid_of
 from hamgr.kube.pods import is_ready
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(400)]
@@ -23,11 +23,11 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 @pytest.fixture(scope="module")
 def slow_pair(tmp_path_factory):
-    """A pair whose servers take 25 s to start after a crash."""
+    """A pair whose servers take 14 s to start after a crash, which is longer than `restart_grace`."""
     directory = tmp_path_factory.mktemp("pair")
     objects = list(yaml.safe_load_all(read_example(REPLICATED.objects)))
     (workload,) = (each for each in objects if each["kind"] == "StatefulSet")
-    delay_recovery(workload, 25)
+    delay_recovery(workload, 14)
     (directory / "objects.yaml").write_text(yaml.safe_dump_all(objects))
     with running(
         SetCluster(directory / "sandbox", replace(REPLICATED, objects=str(directory / "objects.yaml")))
@@ -36,7 +36,7 @@ def slow_pair(tmp_path_factory):
 
 
 @pytest.mark.parametrize("name", long_but(["host-partitioned", "host-crashed"], "host-partitioned"))
-def test_the_replica_takes_over_with_every_row_while_the_old_server_recovers(slow_pair, name):
+def test_the_primary_resumes_on_its_disk_with_every_row(slow_pair, name):
     number, act = next(each for each in enumerate(REPLICATED_ACTS) if each[1].name == name)
     slow_pair.wait_until_alike()
     earlier, before = len(slow_pair.events()), labels_of(slow_pair.active_pod())[LABEL_INSTANCE]
@@ -45,9 +45,23 @@ def test_the_replica_takes_over_with_every_row_while_the_old_server_recovers(slo
     print(*(f"{each.at} {each.text}" for each in events), result, sep="\n")
     assert result.back
     assert (result.found, result.duplicates, result.second_writer) == (result.acked, 0, False)
-    assert any("fetched the end of the binary log" in each.text for each in events)
     slow_pair.wait_until_alike()
-    assert labels_of(slow_pair.active_pod())[LABEL_INSTANCE] != before
+    assert labels_of(slow_pair.active_pod())[LABEL_INSTANCE] == before
+
+
+def test_a_container_in_a_long_crash_recovery_is_left_alone(slow_pair):
+    stage = slow_pair
+    stage.wait_until_alike()
+    old, earlier = stage.active_pod(), len(stage.events())
+    stage.sandbox.kill_container(name_of(old), "mariadb")
+
+    def has_resumed():
+        return any("remains the primary" in each.text for each in stage.events()[earlier:])
+
+    stage.wait(has_resumed, PATIENCE_S, "the primary to resume")
+    stage.wait_until_alike()
+    assert uid_of(stage.active_pod()) == uid_of(old)
+    assert not stage.status().failcounts
 
 
 @pytest.mark.long

@@ -3,13 +3,12 @@
 import pytest
 from fixtures.mariadb_cluster import running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
-from hamgr_agents.replication.log_pod import is_log_pod
 from kubernetes.utils.quantity import parse_quantity
 
 from hamgr.api.codes import YES
 from hamgr.api.verdict import Verdicts
-from hamgr.kube.objects import DEPLOYMENT, LABEL_INSTANCE, NODE, labels_of, uid_of
-from hamgr.kube.pods import has_run, is_ready, node_of
+from hamgr.kube.objects import DEPLOYMENT, LABEL_INSTANCE, NODE, labels_of
+from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.long, pytest.mark.timeout(400)]
 
@@ -43,27 +42,7 @@ def pair(tmp_path_factory):
         yield stage
 
 
-def test_a_small_pod_waits_during_the_detach_and_then_serves_the_log(pair):
-    pair.await_pair()
-    old = pair.find_primary()
-    (replica,) = (pod for pod in pair.pods() if uid_of(pod) != uid_of(old))
-    with pair.writing(2) as await_rows:
-        pair.sandbox.storage.hang("detach")
-        pair.sandbox.crash(node_of(old))
-        try:
-            pair.wait(lambda: any(is_log_pod(pod) and node_of(pod) for pod in pair.pods()), 40, "the small pod")
-            assert not any(has_run(pod) for pod in pair.pods() if is_log_pod(pod))
-        finally:
-            pair.sandbox.storage.clear()
-        log(f"no write for {await_rows()} s")
-        assert uid_of(pair.find_primary()) == uid_of(replica)
-        pair.sandbox.start(node_of(old))
-        pair.await_pair()
-    assert not any(map(is_log_pod, pair.pods()))
-    assert not pair.status().found
-
-
-def test_the_replica_gives_way_if_the_disks_own_server_is_needed(pair):
+def test_the_replica_gives_way_to_the_primary(pair):
     pair.await_pair()
     old = pair.find_primary()
     with pair.writing(2) as await_rows:

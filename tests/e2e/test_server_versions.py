@@ -9,7 +9,6 @@ import yaml
 from fixtures.back_end import IS_REAL
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running, shell
 from fixtures.zoned_cluster import ZonedCluster
-from hamgr_sandbox.campaign.tails import delay_recovery
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS, SINGLE_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
@@ -42,8 +41,8 @@ class MySqlCluster(SetCluster):
         return pymysql.connect(host=host, port=port, user="root", password=self.password, **timeouts)
 
 
-class SlowCluster(ZonedCluster):
-    """A single database of that series, which takes 25 s to start after a crash."""
+class SeriesCluster(ZonedCluster):
+    """A single database of that series."""
 
     def __init__(self, directory, series):
         super().__init__(directory, "aab", verb="")
@@ -52,7 +51,6 @@ class SlowCluster(ZonedCluster):
     def request(self, verb, path, *body):
         if verb == "post" and body[0]["kind"] == DEPLOYMENT.name:
             body[0]["spec"]["template"]["spec"]["containers"][0]["image"] = self.image
-            delay_recovery(body[0], 25)
         return super().request(verb, path, *body)
 
 
@@ -104,19 +102,16 @@ def test_a_pair_on_11_8(tmp_path):
 
 
 @pytest.mark.parametrize("new", [needing("11.8"), needing("12.3"), needing("13.1")])
-def test_a_conversion_and_a_promotion_by_the_logs_tail(tmp_path, new):
-    with running(SlowCluster(tmp_path / "sandbox", new)) as stage, stage.writing(4) as await_rows:
+def test_a_conversion_and_a_failover(tmp_path, new):
+    with running(SeriesCluster(tmp_path / "sandbox", new)) as stage, stage.writing(4) as await_rows:
         stage.order("replicate", stage.workload, "--yes")
         stage.await_pair()
         assert series(stage) == {new}
         node = node_of(stage.find_primary())
         stage.sandbox.crash(node)
         await_rows()
-        stage.wait(
-            lambda: any("fetched the end of the binary log" in each.text for each in stage.events()), 20, "a tail"
-        )
         stage.sandbox.start(node)
-        stage.wait(lambda: stage.count_acknowledging(stage.find_primary()), PATIENCE_S, "the old primary to rejoin")
+        stage.wait(lambda: stage.count_acknowledging(stage.find_primary()), PATIENCE_S, "the replica to follow")
         assert not list_table_notices(stage)
 
 

@@ -18,7 +18,7 @@ from hamgr_sandbox.campaign.schedule import (
     self_fencing,
 )
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
-from hamgr_sandbox.campaign.tails import draw_with_tail
+from hamgr_sandbox.campaign.slow_recovery import draw_with_node_loss
 from hamgr_sandbox.campaign.zone_losses import draw_with_zone_loss
 
 SEEDS = range(1, 501)
@@ -109,7 +109,7 @@ def test_a_set_is_struck_by_what_it_has_and_its_replica_often_falls_silent_befor
     struck = {fault.kind for each in schedules for fault in each.faults}
     missing = {Kind.MOVE, Kind.RENAMED, Kind.NAMESPACE_CHANGED, Kind.CLAIM_CHANGED, Kind.FOREIGN_POD}
     assert struck == set(Kind) - missing - {Kind.DETACH_VERY_SLOW, Kind.LOG_DAMAGED}
-    assert {fault.kind for seed in SEEDS for fault in draw_with_tail(seed).faults} == struck | {Kind.LOG_DAMAGED}
+    assert {fault.kind for seed in SEEDS for fault in draw_with_node_loss(seed).faults} == struck | {Kind.LOG_DAMAGED}
     assert {fault.kind for seed in SEEDS for fault in draw_with_slow_detach(seed).faults} == struck | {
         Kind.DETACH_VERY_SLOW
     }

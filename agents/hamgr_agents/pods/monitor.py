@@ -57,7 +57,8 @@ class PodMonitor(PodBase):
             judged = replace(judged, state=PodState.READY)
         is_up = judged.state in (PodState.READY, PodState.CUT_OFF)
         answer = self.ask(ctx, pod) if is_up else Answer()
-        answer = replace(answer, degraded=answer.degraded or overload)
+        recovers = (not is_up or bool(answer.trouble)) and self.awaits_recovery(ctx, pod)
+        answer = replace(answer, degraded=answer.degraded or overload, recovers=recovers)
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None

@@ -119,14 +119,14 @@ def list_damaged_tables(sidecar: Sidecar, crashes: int) -> tuple[int, list[str]]
 
 def _ask(sidecar: Sidecar, request: str, lines: int) -> list[str]:
     with (
-        send_request(sidecar, request) as connection,
+        _send_request(sidecar, request) as connection,
         connection.makefile(encoding="utf-8", errors="replace") as stream,
     ):
         return [stream.readline(_LINE).strip() for _ in range(lines)]
 
 
 @contextmanager
-def send_request(sidecar: Sidecar, request: str) -> Iterator[socket.socket]:
+def _send_request(sidecar: Sidecar, request: str) -> Iterator[socket.socket]:
     """Yield the connection on which the answer comes. Raises OSError."""
     with ExitStack() as stack:
         connection = stack.enter_context(socket.create_connection((sidecar.host, sidecar.port), _ANSWER_S))

@@ -70,7 +70,6 @@ class Results:
             "stuck": rules[STUCK],
             "fences": sum(len(row.fences) for row in self.rows),
             "early_promotions": sum(row.early_promotions for row in self.rows),
-            "tails": sum(row.tails for row in self.rows),
             "late_requests": sum(len(row.late) for row in self.rows),
             "acknowledged": sum(row.acknowledged for row in self.rows),
             "broken_rules": dict(rules),
@@ -87,9 +86,7 @@ class Results:
             flush=True,
         )
         if row.outage_s or row.twin_outage_s:
-            print(
-                f"    down for {row.outage_s:g} s, its twin for {row.twin_outage_s:g} s; {row.tails} tails", flush=True
-            )
+            print(f"    down for {row.outage_s:g} s, its twin for {row.twin_outage_s:g} s", flush=True)
         if row.findings:
             for line in row.faults:
                 print(f"    fault  {line}")

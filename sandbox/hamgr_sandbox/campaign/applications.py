@@ -20,7 +20,7 @@ from hamgr_sandbox.campaign.client import ACCOUNT, TABLE, sql_connection
 from hamgr_sandbox.campaign.harness import Application, Harness, Shape, Verdict
 from hamgr_sandbox.campaign.schedule import Schedule, draw, for_a_set
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
-from hamgr_sandbox.campaign.tails import delay_recovery, draw_with_tail
+from hamgr_sandbox.campaign.slow_recovery import delay_recovery, draw_with_node_loss
 from hamgr_sandbox.campaign.zone_losses import ZONES, draw_with_zone_loss
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.disks import DRIVER
@@ -321,7 +321,7 @@ class ZonedPair(ReplicatedPair):
 
 
 class DiskPair(ReplicatedPair):
-    """A busy pair with the default `failover`, whose crash recovery is slow enough for the log server to be used."""
+    """A busy pair with the default `failover`, whose crash recovery is slow enough for faults to strike during it."""
 
     def __init__(self) -> None:
         super().__init__(busy=True, failover="disk")
@@ -333,7 +333,7 @@ class DiskPair(ReplicatedPair):
             yield collection, obj
 
     def schedule(self, seed: int) -> Schedule:
-        return draw_with_tail(seed)
+        return draw_with_node_loss(seed)
 
 
 def judged(rows: Iterable[tuple[Any, ...]], acknowledged: Iterable[kvapp.Acknowledged]) -> kvapp.Audit:

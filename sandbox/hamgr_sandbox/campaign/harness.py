@@ -2,7 +2,6 @@
 
 import threading
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -28,7 +27,7 @@ from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.layout import CLUSTER_NAME, REAL, STAND_IN, Options
 from hamgr_sandbox.plane import HAMGRD
-from hamgr_sandbox.processes import ProcessId, descendants
+from hamgr_sandbox.processes import ProcessId
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 PODS = "/api/v1/namespaces/default/pods"
@@ -343,15 +342,6 @@ class Harness:
         except OSError, ValueError:
             return False
         return any(kept.value["outcome"] == Outcome.PENDING for kept in records)
-
-    def is_serving_logs(self) -> bool:
-        """Whether a sidecar on any node sets up or runs the server for a lost primary's binary log."""
-        hosts = filter(None, (self.sandbox.host(node).process() for node in NODES))
-        for pid in (pid for host in hosts for pid in descendants(host.pid)):
-            with suppress(OSError):  # it has ended
-                if b"--innodb=OFF" in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0"):
-                    return True
-        return False
 
     def goes_on_alone(self) -> bool:
         """Whether it is on record that a set's master may acknowledge alone; False also when etcd is silent."""

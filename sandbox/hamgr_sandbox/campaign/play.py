@@ -53,7 +53,6 @@ class Row:
     late: list[str] = field(default_factory=list)  # the requests before which a leader was frozen
     fences: list[str] = field(default_factory=list)
     early_promotions: int = 0  # begun while another instance's node was lost and not yet fenced
-    tails: int = 0  # promotions with the end of a lost primary's binary log
     acknowledged: int = 0
     acknowledged_inside: int = 0  # by the application to the client on its own node
     longest_gap_s: float = 0.0
@@ -161,7 +160,6 @@ class Play:
         row.fences = [str(seen) for seen in evidence.fences]
         promotions = (intent for intent in evidence.intents if intent.task == "promote")
         row.early_promotions = sum(any(other.standing == "lost" for other in each.others) for each in promotions)
-        row.tails = sum("fetched the end of the binary log" in each.text for each in collector.list_events())
         row.findings = judge(evidence)
 
     def _end_with(self, last: Fault, client: Client, sights: list[Sight], row: Row) -> str:
@@ -370,8 +368,6 @@ def _awaited(harness: Harness, fault: Fault, since: int) -> str:
     """Why it is not the time for a fault yet; empty: it is. since: the revision of etcd at which its schedule began."""
     if fault.mid_fence and not harness.fence_under_way(since):
         return "no fence was to be seen"
-    if fault.mid_tail and not harness.is_serving_logs():
-        return "no log server was to be seen"
     return "no master went on alone" if fault.when_alone and not harness.goes_on_alone() else ""
 
 

@@ -251,7 +251,7 @@ class Fault:
     not at its time but in the middle of the first fence that is under way from then on. when_alone: it strikes once a
     master has acknowledged writes alone. request: which one is late, counted from 1.
     with_zone: it also hits the other nodes of that zone, `apart_s` after each other. must_survive: the schedule pauses
-    until clients are served again. mid_tail: it strikes while a lost primary's binary log is being served.
+    until clients are served again.
     """
 
     kind: Kind
@@ -266,13 +266,11 @@ class Fault:
     with_zone: bool = False
     apart_s: float = 0.0
     must_survive: bool = False
-    mid_tail: bool = False
     at_twin: bool = False  # it hits the pod or disk of a pair's twin
 
     def __str__(self) -> str:
         words = [f"{self.at_s:.2f} s"]
         words += ["mid-fence"] if self.mid_fence else []
-        words += ["mid-tail"] if self.mid_tail else []
         words += ["twin:"] if self.at_twin else []
         words += ["when alone"] if self.when_alone else []
         words += [str(self.kind), self.where]

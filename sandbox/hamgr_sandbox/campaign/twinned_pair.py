@@ -15,7 +15,7 @@ from hamgr_sandbox.campaign.harness import Application, Harness, Shape
 from hamgr_sandbox.campaign.orders import list_passing_bans
 from hamgr_sandbox.campaign.play import WHOLE_TIMEOUT_S, Play, Row, is_served
 from hamgr_sandbox.campaign.schedule import NODES, Schedule
-from hamgr_sandbox.campaign.tails import delay_recovery
+from hamgr_sandbox.campaign.slow_recovery import delay_recovery
 from hamgr_sandbox.campaign.twin import list_twin_objects, locate_twin, move_twin
 from hamgr_sandbox.campaign.twin_schedules import draw_with_twin
 

@@ -107,6 +107,17 @@ def test_a_monitor_tells_of_a_pod_that_is_given_time_in_words_that_stay_the_same
         world.now += 1
 
 
+@pytest.mark.parametrize("ready", ["True", "False"])
+def test_the_grace_of_a_server_in_its_crash_recovery_begins_once_it_listens(world: World, ready: str) -> None:
+    def judge(*, recovers: bool) -> Ocf:
+        world.now += 6
+        return world.judge(pod(ready, ready), Answer(trouble="it does not answer", recovers=recovers)).rc
+
+    assert {judge(recovers=True) for _ in range(20)} == {Ocf.OK}
+    assert [judge(recovers=False) for _ in range(2)] == [Ocf.OK, Ocf.ERR_GENERIC]
+    assert world.judge(crashing("10s"), Answer(recovers=False)).rc is Ocf.ERR_GENERIC
+
+
 def test_it_is_not_taken_back_before_the_pod_serves_or_has_failed(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:

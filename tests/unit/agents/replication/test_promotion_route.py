@@ -13,7 +13,7 @@ from hamgr_agents.replication.group import Group, Terms
 from hamgr_agents.replication.gtid import Position
 from hamgr_agents.replication.outcomes import Promoted, Refused
 from hamgr_agents.replication.promotion import Check, Predecessor, Route, choose_checks, choose_route
-from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.steps import Unapplied
 
 RECORD = SetRecord(0, 1, frozenset({1}))
@@ -54,20 +54,30 @@ def test_the_checks_follow_from_the_record_and_an_order_skips_all_but_one(record
     ],
 )
 def test_the_route_follows_from_the_old_primary(record, me, old, plain, ordered):
-    assert choose_route(record, me, old, is_ordered=False) is plain
-    assert choose_route(record, me, old, is_ordered=True) is ordered
+    assert choose_route(record, me, old, is_ordered=False, disk_only=False) is plain
+    assert choose_route(record, me, old, is_ordered=True, disk_only=False) is ordered
+
+
+def test_a_primary_that_starts_on_its_disk_keeps_its_role_unless_a_switchover_or_an_order_takes_it():
+    def choose(record=RECORD, old=replace(ANSWERS, has_stopped=True), **changes):  # noqa: B008
+        return choose_route(record, 1, old, **{"is_ordered": False, "disk_only": True} | changes)
+
+    assert choose() is Route.LET_RESUME
+    assert choose(disk_only=False) is choose(is_ordered=True) is Route.TAKE_OVER
+    assert choose(replace(RECORD, handover=Handover(0, "0-1-1", 0.0))) is Route.TAKE_OVER
+    assert choose(old=ANSWERS) is Route.TAKE_OVER, "its start has ended: it is damaged, or may not have the role"
 
 
 def test_nobody_replaces_a_silent_primary_that_may_still_write():
     for record in (RECORD, GUESS):
-        assert choose_route(record, 1, Predecessor(0), is_ordered=False) is Route.WAIT
-        assert choose_route(record, 1, Predecessor(0), is_ordered=True) is Route.WAIT
+        assert choose_route(record, 1, Predecessor(0), is_ordered=False, disk_only=False) is Route.WAIT
+        assert choose_route(record, 1, Predecessor(0), is_ordered=True, disk_only=False) is Route.WAIT
 
 
 def test_isolation_is_enough_for_a_failover_but_not_for_an_order():
     isolated = Predecessor(0, is_isolated=True)
-    assert choose_route(RECORD, 1, isolated, is_ordered=False) is Route.FAIL_OVER
-    assert choose_route(RECORD, 1, isolated, is_ordered=True) is Route.WAIT
+    assert choose_route(RECORD, 1, isolated, is_ordered=False, disk_only=False) is Route.FAIL_OVER
+    assert choose_route(RECORD, 1, isolated, is_ordered=True, disk_only=False) is Route.WAIT
 
 
 @pytest.fixture
