@@ -13,9 +13,20 @@ pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.
 
 
 def await_new_copy(stage, number, total):
+    def find_request():
+        return next((each.text for each in stage.status().findings if "until a failover" in each.text), "")
+
+    def list_reseeds():
+        return [each for each in stage.events() if f"mariadb-db:{number} reseeded" in each.text]
+
+    stage.wait(find_request, PATIENCE_S, "the request for a reseed")
+    assert not list_reseeds()
+    stage.order(*re.search(r"then run `hamgr (reseed [^`]*)`", find_request())[1].split(), "--yes")
+
     def is_reseeded():
-        is_ordered = any(f"mariadb-db:{number} reseeded: it has crashed" in each.text for each in stage.events())
-        return is_ordered and re.search(r"(?=.* yes\n)(?=.*can take over)", stage.run("list", "instances")[1], re.S)
+        return not find_request() and re.search(
+            r"(?=.* yes\n)(?=.*can take over)", stage.run("list", "instances")[1], re.S
+        )
 
     stage.wait(is_reseeded, PATIENCE_S, f"a new copy for instance {number}")
     assert labels_of(stage.find_primary())[LABEL_INSTANCE] == str(1 - number)
@@ -23,7 +34,7 @@ def await_new_copy(stage, number, total):
     assert sums == [[(total,)]] * 2
 
 
-def test_a_primary_whose_container_or_host_crashed_is_replaced_and_reseeded(tmp_path):
+def test_a_primary_whose_container_or_host_crashed_is_replaced_and_waits_for_a_reseed(tmp_path):
     with running(ZonedCluster(tmp_path / "sandbox", verb="")) as stage:
         stage.convert("replicate")
         stage.await_pair()

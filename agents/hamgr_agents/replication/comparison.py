@@ -57,7 +57,14 @@ class Comparison:
             except pymysql.MySQLError as error:
                 if not is_silence(error):
                     self.trouble, self._due = said(error), self._clock() + _AFTER_ERROR_S
-        return self._update(group, record, lambda now: self._record_outcome(now, group.me, copy, outcome))
+        record = self._update(group, record, lambda now: self._record_outcome(now, group.me, copy, outcome))
+        if self._has_ended(record, group.me):
+            record = self._update(group, record, lambda now: now.with_uncompared(group.me, None))
+        return record
+
+    def _has_ended(self, record: SetRecord, me: int) -> bool:
+        """Return whether all definitions and rows were compared once, with their differences on record."""
+        return bool(self.rows.report) and self._definitions.difference is not None and me not in record.suspects
 
     def _update(self, group: Group, record: SetRecord, change: Callable[[SetRecord], SetRecord]) -> SetRecord:
         if change(record) == record:

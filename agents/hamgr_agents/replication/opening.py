@@ -53,6 +53,8 @@ def become_primary(
         # Only an ordinary promotion needs no mark: it proves that no disk has GTIDs that the new history will reuse.
         mark = new_mark() if by_order or now.primary is None or now.lacks_mark(status.state) else 0
         record = now.promoted(group.me, alone, at, disk, unasked, status.state, mark)
+        if (old := now.primary) is not None and old != group.me and not now.is_switchover(unasked):
+            record = record.with_uncompared(old, (now.disks.get(old, ""), group.seed(old)))
         return replace(record, reached=BinlogState() if status.unlogged else status.state)
 
     with ThreadPoolExecutor(1) as pool:  # stopping replication and writing the record are both slow, so they overlap

@@ -132,6 +132,8 @@ class SetRecord:
     differences: Mapping[int, Difference] = field(default_factory=dict)  # replicas that only an order may promote
     suspects: Mapping[int, tuple[str, ...]] = field(default_factory=dict)  # tables whose rows are yet to be compared
     former: frozenset[int] = frozenset()  # instances that were the primary in an earlier term
+    # Former primaries that a failover has replaced, until a comparison has ended: they may have rows of their own.
+    uncompared: Copies = field(default_factory=dict)
     alone_code: AloneCode = AloneCode.UNCONFIRMED  # the reason in `alone` as a code, which decisions use
 
     def describe_difference(self, number: int) -> str:
@@ -144,6 +146,18 @@ class SetRecord:
     def with_suspects(self, number: int, tables: Collection[str]) -> SetRecord:
         others = {n: each for n, each in self.suspects.items() if n != number}
         return replace(self, suspects=others | {number: tuple(sorted(tables))} if tables else others)
+
+    def with_uncompared(self, number: int, copy: tuple[str, str] | None) -> SetRecord:
+        others = {n: each for n, each in self.uncompared.items() if n != number}
+        return replace(self, uncompared=others if copy is None else others | {number: copy})
+
+    def is_uncompared(self, number: int, disk: str, seed: str) -> bool:
+        """Return whether an instance still has the data with which a failover replaced it. disk, seed: see `Copies`."""
+        return number in self.uncompared and _is_same_copy(self.uncompared[number], disk, seed)
+
+    def is_switchover(self, unasked: Collection[int]) -> bool:
+        """Return whether the primary gives up its role on request. unasked: as in `promoted`."""
+        return self.is_handed_over or (self.handover is not None and self.primary not in unasked)
 
     def why_by_disk(self, *, disk_only: bool) -> str:
         """Return why a failover needs the primary's disk although a replica may have every confirmed write, or ""."""
@@ -222,6 +236,7 @@ class SetRecord:
             differences=self.differences,
             suspects=self.suspects,
             former=self.former,
+            uncompared=self.uncompared,
         )
 
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
@@ -304,7 +319,8 @@ class SetRecord:
         new = replace(new, excluded=excluded, ceilings=ceilings, unsynced=self.unsynced)
         if primary not in self.differences:  # otherwise its data becomes the reference, and the differences are void
             new = replace(new, differences=self.differences)
-        new = replace(new, suspects=self.suspects, former=self.former).with_suspects(primary, ())
+        new = replace(new, suspects=self.suspects, former=self.former, uncompared=self.uncompared)
+        new = new.with_suspects(primary, ()).with_uncompared(primary, None)
         if self.primary not in (None, primary):  # what the new primary may lack is on the old one's disk
             new = replace(new, former=self.former | {self.primary})
             lacking = self.differences[primary].tables if primary in self.differences else ()
@@ -442,6 +458,7 @@ class SetRecord:
             "mark": self.mark,
             "unsynced": sorted(self.unsynced),
             "former": sorted(self.former),
+            "uncompared": {str(n): list(copy) for n, copy in sorted(self.uncompared.items())},
             "unconfirmed": self.unconfirmed,
             "unguarded": self.unguarded,
             "differences": {str(n): list(astuple(each)[:4]) for n, each in sorted(self.differences.items())},
@@ -512,6 +529,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             differences=_parse_differences(value.get("differences"), value.get("different_tables") or {}),
             suspects=_parse_by_instance(value.get("suspects"), lambda names: tuple(map(str, names))),
             former=_parse_set(value.get("former"), int),
+            uncompared=_parse_copies(value.get("uncompared")),
             unguarded=bool(value.get("unguarded")),
             unsynced=_parse_set(value.get("unsynced"), int),
             anew=bool(value.get("anew")),

@@ -13,6 +13,10 @@ from hamgr_agents.replication.tending import State
 from hamgr_agents.replication.view import ServerStatus
 from hamgr_agents.set_agent.access import SetAccess
 
+UNCOMPARED = (
+    "it was the primary until a failover, and hamgr has not compared it since, so it may have rows that the new "
+    "primary lacks"
+)
 _NO_PASS = "the comparison of all its rows with the primary's has not ended yet"
 _SWITCHOVER_S = 6.0
 _ANSWER_S = 2.0  # the part of a check's time that is kept for its last statements and its answer
@@ -30,6 +34,8 @@ class ReplicaDifferences(SetAccess):
     ) -> tuple[SetRecord, State, Findings]:
         if record.primary in (None, group.me):
             return record, state, Findings()
+        if group.me in record.uncompared:
+            record = _forget_replaced_data(group, record)
         comparison = self._comparisons.get(ctx.instance)
         if comparison is None or comparison.term != record.term:
             comparison = self._comparisons[ctx.instance] = Comparison(record.term, ctx.clock)
@@ -54,6 +60,13 @@ class ReplicaDifferences(SetAccess):
         within_s = min(_SWITCHOVER_S, ctx.left_s() - _ANSWER_S)
         if why := compare_written_tables(group, successor, comparison, within_s):
             raise Refused(f"{ctx.label} keeps its role, because {group.name(successor)} cannot take over: {why}")
+
+
+def _forget_replaced_data(group: Group, record: SetRecord) -> SetRecord:
+    """Record that a former primary has nothing left to compare once it has got a new copy or another disk."""
+    if record.is_uncompared(group.me, group.disk(group.me), group.seed(group.me)):
+        return record
+    return group.update(lambda now: now.with_uncompared(group.me, None) if now.term == record.term else now)
 
 
 def explain_own_rows(group: Group, record: SetRecord, status: ServerStatus) -> str:

@@ -64,7 +64,7 @@ from hamgr_agents.set_agent.attributes import (
     write_attributes,
 )
 from hamgr_agents.set_agent.audit import InstanceAudit
-from hamgr_agents.set_agent.differences import explain_own_rows
+from hamgr_agents.set_agent.differences import UNCOMPARED, explain_own_rows
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.log_space import LogSpace
 from hamgr_agents.set_agent.monitor_verdict import Duty, Reseed, choose_duty, judge_reseed
@@ -322,8 +322,10 @@ class InstanceMonitor(
             on_divergence=ctx.text("on_divergence"),
             is_saved=saved is not None,
             has_own_rows=bool(own_rows),
+            is_uncompared=group.me in record.uncompared,
         )
         if reseed is Reseed.ASK_OPERATOR:
+            own_rows = own_rows or UNCOMPARED
             remedy = f"Dump what you need from it, then run `hamgr reseed {group.reseed_target}`"
             findings += Findings((f"{own_rows}. {remedy}",))
         elif reseed is Reseed.REQUEST:

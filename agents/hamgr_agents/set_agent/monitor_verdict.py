@@ -33,12 +33,20 @@ def choose_duty(record: SetRecord, number: int, *, read_only: bool, is_promoted:
 
 
 def judge_reseed(
-    state: State, marks: Marks, *, order: str | None, on_divergence: str, is_saved: bool, has_own_rows: bool
+    state: State,
+    marks: Marks,
+    *,
+    order: str | None,
+    on_divergence: str,
+    is_saved: bool,
+    has_own_rows: bool,
+    is_uncompared: bool,
 ) -> Reseed:
     """Decide whether a replica's data are replaced with a copy of the primary's.
 
     order: the pending request for a reseed, by an operator or by hamgr. is_saved: the ledger is not being written.
-    has_own_rows: it may have the only copy of rows from its time as the primary.
+    has_own_rows: it may have the only copy of rows from its time as the primary. is_uncompared: a failover has
+    replaced it as the primary, and no comparison has ended since.
     """
     # The restart would cut short the file that saves its errant transactions.
     if not is_saved:
@@ -53,5 +61,8 @@ def judge_reseed(
         return Reseed.NO
     # The ledger cannot save these rows either.
     if has_own_rows and not by_operator:
+        return Reseed.ASK_OPERATOR
+    # Nothing shows whether it has such rows. `on_divergence: reseed` gives them up.
+    if is_uncompared and on_divergence != "reseed" and not by_operator:
         return Reseed.ASK_OPERATOR
     return Reseed.REQUEST

@@ -193,6 +193,26 @@ def test_a_promotion_with_a_suspect_names_it_and_keeps_the_old_disk(pair):
     assert "differs from the primary in the rows" in explain_own_rows(pair.group(0), pair.record, pair.look(0))
 
 
+def test_a_failover_leaves_the_old_primary_uncompared_until_a_whole_pass_and_a_switchover_does_not(pair):
+    old, _ = pair.databases
+    write(old, range(3))
+    old.kill()
+    pair.gone = {0}
+    pair.promote(1)
+    assert pair.record.is_uncompared(0, pair.disk(0), "")
+    assert not pair.record.is_uncompared(0, pair.disk(0), "a reseed")
+    old.start()
+    pair.gone = set()
+    pair.settle()
+    assert 0 in pair.record.uncompared
+    begin_comparison(pair)
+    assert (compare_rows(pair, replica=0), pair.record.uncompared) == ("", {})
+
+    pair.demote(1)
+    pair.promote(0)
+    assert not pair.record.uncompared
+
+
 def test_a_restarted_replica_keeps_up_with_a_memory_table(pair):
     primary, replica = pair.databases
     primary.sql("CREATE TABLE app.s (id INT PRIMARY KEY, v INT) ENGINE=MEMORY", "INSERT INTO app.s VALUES (1, 1)")

@@ -25,7 +25,7 @@ def duty(primary=0, **changes):
 
 
 def reseed(state, marks=None, **changes):
-    facts = {"order": None, "on_divergence": "reseed", "is_saved": True, "has_own_rows": False}
+    facts = {"order": None, "on_divergence": "reseed", "is_saved": True, "has_own_rows": False, "is_uncompared": False}
     return judge_reseed(state, marks or Marks(), **facts | changes)
 
 
@@ -70,6 +70,14 @@ def test_only_an_operator_replaces_a_disk_that_clients_may_have_written_to(marks
 def test_only_an_operator_replaces_rows_that_a_former_primary_alone_may_have():
     verdicts = [reseed(STRANDED, has_own_rows=True, order=order) for order in (None, BY_HAMGR, BY_OPERATOR)]
     assert verdicts == [Reseed.ASK_OPERATOR, Reseed.ASK_OPERATOR, Reseed.REQUEST]
+
+
+def test_a_primary_that_a_failover_replaced_waits_for_an_operator_until_it_was_compared():
+    facts = {"is_uncompared": True, "on_divergence": "keep-out"}
+    verdicts = [reseed(STRANDED, order=order, **facts) for order in (None, BY_HAMGR, BY_OPERATOR)]
+    assert verdicts == [Reseed.ASK_OPERATOR, Reseed.ASK_OPERATOR, Reseed.REQUEST]
+    assert reseed(State(), **facts) is Reseed.NO
+    assert reseed(STRANDED, is_uncompared=True) is reseed(DIVERGED, is_uncompared=True) is Reseed.REQUEST
 
 
 def tend_unreachable(monkeypatch, error, *, probes, is_recorded):
