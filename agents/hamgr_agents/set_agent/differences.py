@@ -23,7 +23,7 @@ _ANSWER_S = 2.0  # the part of a check's time that is kept for its last statemen
 
 
 class ReplicaDifferences(SetAccess):
-    """A replica that differs goes on replicating, acknowledging and serving reads. It is only not promoted."""
+    """A replica that differs goes on replicating and acknowledging. It serves no reads, and is not promoted."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -52,7 +52,8 @@ class ReplicaDifferences(SetAccess):
         )
         if explain_own_rows(group, record, status):
             risk += ". It has been the primary, so first dump any rows that only it has"
-        return record, replace(state, summary=state.summary or difference, fit=False), Findings((risk,), notes)
+        state = replace(state, summary=state.summary or difference, reads=difference, fit=False)
+        return record, state, Findings((risk,), notes)
 
     def _require_equal_rows(self, ctx: ActionContext, group: Group, successor: int) -> None:
         """Raise Refused if a comparison of a few seconds finds different rows. Raises what sessions raise."""
