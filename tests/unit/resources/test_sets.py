@@ -244,6 +244,24 @@ def test_the_fence_of_a_primary_spares_its_next_pod_on_a_node_without_room(monke
     assert f"db-{primary.number}-{other}" in world.transitions.run.may_stay
 
 
+@pytest.mark.parametrize("third_is", ["tainted", "cordoned", "full", "free"])
+def test_a_primary_without_room_takes_its_replicas_node_unless_it_may_use_the_third(monkeypatch, third_is):
+    server = "agent: mariadb-replicated, params: {image: i, replica_secret: s}}"
+    world = SetWorld.at_rest(TEXT.replace("clone-max: 3", "clone-max: 2").replace("agent: dummy}", server))
+    primary = master_of(world)
+    (replica,) = (peer.node for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
+    (third,) = {"n1", "n2", "n3"} - {primary.node, replica}
+    full = dict.fromkeys([replica, third] if third_is == "full" else [replica], "full")
+    monkeypatch.setattr("hamgr.resources.round.facts.find_obstacles", lambda *_: {primary.instance: full})
+    specs = {"tainted": {"taints": [{"key": "batch", "effect": "NoSchedule"}]}, "cordoned": {"unschedulable": True}}
+    nodes = {third: specs.get(third_is, {})}
+    monkeypatch.setattr(world.parts.observations, "node_object", lambda name: {"spec": nodes.get(name, {})})
+    world.advance(5)
+    assert "start" in begun_after_a_crash(world, refusals=60)
+    (start,) = (op for op in world.executor.in_flight if (op.task, op.name) == ("start", primary.instance))
+    assert start.node == (third if third_is == "free" else replica)
+
+
 def test_a_switchover_that_was_refused_long_ago_delays_no_failover() -> None:
     world = SetWorld(text=TEXT.replace("clone-max: 3", "clone-max: 2"))
     world.settle()

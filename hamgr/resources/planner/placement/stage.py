@@ -16,6 +16,7 @@ from hamgr.resources.planner.eligibility.filters import run_filters
 from hamgr.resources.planner.placement.assembly import Assembler
 from hamgr.resources.planner.placement.containment import find_unfenceable_failures
 from hamgr.resources.planner.placement.evacuation import find_evacuations, settle_bans
+from hamgr.resources.planner.placement.giving_way import open_replica_nodes
 from hamgr.resources.planner.placement.parked_pods import ParkedPods
 from hamgr.resources.planner.placement.partial_instances import find_partial_instance_bans
 from hamgr.resources.planner.placement.set_evacuation import evacuate_sets
@@ -49,7 +50,8 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
     assemble = partial(assembler.assemble, draft.configured.cib, plan.records)
     # How many instances of a set may share a node depends on these, so each trial needs them.
     bare = assemble([rule for rule in rules if rule.code == MISMATCH])
-    rules = close_unusable_nodes(bare, settle_bans(bare, rules, now), plan.records.rules, now)
+    rules = open_replica_nodes(bare, rules, settle_bans(bare, rules, now), now)
+    rules = close_unusable_nodes(bare, rules, plan.records.rules, now)
     cib = assemble(rules) if rules else bare
     for find_rules in (limit_sharing, find_partial_instance_bans):
         if further := tuple(find_rules(cib, now)):
