@@ -325,10 +325,8 @@ class MariaDbAgent(PodAgent):
         except pymysql.MySQLError as error:
             if code_of(error) == _LOST and "timed out" in str(error):
                 return self._judge_stall(ctx, login, where, max(ctx.clock() - stalled_since, bound))
-            if self._since(locked, code_of(error) == LOCK_WAIT_TIMEOUT) > _LOCKED_S:
-                return Answer(
-                    degraded=f"{where} has taken no writes for over {_LOCKED_S:g} s: {_WHY_LOCKED}", heard=True
-                )
+            if (locked_s := self._since(locked, code_of(error) == LOCK_WAIT_TIMEOUT)) > _LOCKED_S:
+                return _blocked(f"{where} has taken no writes for over {_LOCKED_S:g} s: {_WHY_LOCKED}", locked_s)
             return _judge_write(error, where)
         except OSError as error:
             return Answer(trouble=f"{where} does not answer: {error}")
@@ -346,14 +344,14 @@ class MariaDbAgent(PodAgent):
                 return Answer(trouble=f"{where} does not answer: {said(error)}")
             lacks_space = False
         if lacks_space:  # a full disk answers, and is as full on another node
-            return Answer(degraded=f"{where} cannot write, since its disk is full: it waits for space", heard=True)
+            return _blocked(f"{where} cannot write, since its disk is full: it waits for space", stalled_s)
         self._stalls[ctx.name] = since
         stalls = f"{where} answers, but its disk does not"
         if stalled_s >= limit_s:
             why = f"{stalls}: no write has completed within {limit_s:g} s{detail}"
             return Answer(broken=why, hangs=True, heard=True)
         if stalled_s >= _WRITE_S:
-            return Answer(degraded=f"{stalls}. hamgr waits up to {limit_s:g} s for it (write_timeout)", heard=True)
+            return _blocked(f"{stalls}. hamgr waits up to {limit_s:g} s for it (write_timeout)", stalled_s)
         return Answer(heard=True)  # the row has had little time, as after a slow API server; the next monitor tells
 
     def login(self, ctx: ActionContext, pod: Obj) -> Login:
@@ -419,13 +417,18 @@ def _lacks_space(session: Session) -> bool:
     return False
 
 
+def _blocked(why: str, for_s: float) -> Answer:
+    """Return the answer of a server that takes queries, and has completed no write for that long."""
+    return Answer(degraded=why, heard=True, blocked_s=for_s)
+
+
 def _judge_write(error: Exception, where: str) -> Answer:
     """What the failure of a write says, of a server that answers queries: by itself nothing against it."""
     code, text = code_of(error), said(error)
     if is_silence(error):
         return Answer(trouble=f"{where} does not answer: {text}")
     if code in _FULL_CODES or _FULL.search(text):
-        return Answer(degraded=f"{where} cannot write, since its disk is full: {text}", heard=True)
+        return _blocked(f"{where} cannot write, since its disk is full: {text}", 0.0)
     if _BROKEN.search(text):
         return Answer(broken=f"{where} cannot write to its disk: {text}", heard=True)
     why = f"{where} failed the write probe: {text}"

@@ -9,7 +9,7 @@ from hamgr.api.incident import Incident, Outage
 from hamgr.api.promotion_verdict import Judgment, Numbered, judge_promotions
 from hamgr.api.scratch_names import is_scratch
 from hamgr.api.status import FenceStatus, some_of
-from hamgr.api.story import Story, interrupts, list_names, read_decision, read_time
+from hamgr.api.story import Story, interrupts, list_names, read_decision, read_time, stops
 
 _OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
 _NO_LOSS = "acknowledged write can have been lost, provided that the server syncs each commit to disk"
@@ -82,13 +82,20 @@ def describe_verdict(workload: str, verdict: DataVerdict) -> str:
     return _DOUBTS.get(verdict, "No two pods of {} wrote to its disk together.").format(workload)
 
 
+def _describe_no_outage(story: Story) -> str:
+    """hamgr does not measure how long a primary waits for a replica that has gone."""
+    if any(stops(each) and each.get("role") == "Unpromoted" for each in story.decisions):
+        return "No primary was stopped, but its writes may have waited for the replica."
+    return "No application was interrupted."
+
+
 def _describe_proofs(story: Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """Each step rules out one reason for doubt. Only the last one can exclude a loss."""
     if doubt := _doubt_workloads(story, outages):
         return doubt, False
 
     if not outages and not story.fences:
-        return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
+        return "Nothing was moved." if story.is_unwatched else _describe_no_outage(story), True
 
     fences = [fence for fence in story.fences if not _is_settled(fence, story)]
     proved = {fence.target: fence for fence in fences if fence.outcome == "succeeded"}

@@ -53,6 +53,7 @@ class ActionResult:
     ``replaces_primary``: of a promotion: another instance was the primary before.
     ``cannot_initialize``: of a set's first promotion that was refused: waiting does not help.
     ``brief_reason``: of ``check-single``: the reason without the notes that almost every server gets.
+    ``ailing_s``: of a monitor: for how long the instance has not served, although earlier monitors have said OK.
     """
 
     rc: Ocf
@@ -71,6 +72,7 @@ class ActionResult:
     replaces_primary: bool = False
     cannot_initialize: bool = False
     brief_reason: str | None = None
+    ailing_s: float = 0.0
 
 
 CHECK_START = "check-start"  # the action that is asked before a voluntary stop

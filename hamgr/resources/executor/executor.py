@@ -713,7 +713,7 @@ class Executor:
                 removal=result.removal,
                 replaces_primary=result.replaces_primary,
                 cannot_initialize=result.cannot_initialize,
-                before_at=run.before_at,
+                before_at=min(run.before_at, self._deps.now() - result.ailing_s),
             )
             try:
                 self._on_result(outcome)

@@ -118,6 +118,15 @@ def test_the_grace_of_a_server_in_its_crash_recovery_begins_once_it_listens(worl
     assert world.judge(crashing("10s"), Answer(recovers=False)).rc is Ocf.ERR_GENERIC
 
 
+def test_a_server_that_completes_no_write_is_down_and_one_without_free_connections_is_not(world: World) -> None:
+    def judge(answer: Answer) -> ActionResult:
+        return world.patience.judge(replace(world.context(), interval_ms=1000), pod(), judge_pod(pod()), answer)
+
+    stalled = judge(Answer(degraded="its disk stalls", heard=True, blocked_s=31.0))
+    assert (stalled.rc, stalled.attributes, stalled.ailing_s) == (Ocf.DEGRADED, {"ailing-db": "its disk stalls"}, 31.0)
+    assert not judge(Answer(degraded="no connection is left", heard=True)).attributes
+
+
 def test_it_is_not_taken_back_before_the_pod_serves_or_has_failed(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:

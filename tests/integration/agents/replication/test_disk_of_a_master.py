@@ -101,6 +101,7 @@ def test_a_stalled_disk_gets_a_minute_unless_the_owner_has_chosen_otherwise(
         for later_s in (0, limit_s - 10):
             result = agent.perform("monitor", replace(ctx, clock=lambda later_s=later_s: ctx.clock() + later_s))
             assert (result.rc, f"waits up to {limit_s} s" in result.reason) == (Ocf.DEGRADED_PROMOTED, True)
+            assert result.ailing_s > 0, "writes that wait are an outage"
             assert not result.attributes.get("untended-db")
     result = agent.perform("monitor", replace(ctx, clock=lambda: ctx.clock() + limit_s))
     assert (result.rc, f"within {limit_s} s" in result.reason) == (Ocf.FAILED_PROMOTED, True)
