@@ -13,6 +13,7 @@ from hamgr.cli.handover import (
     handover_options,
     interrupt_on_termination,
     open_workload,
+    require_no_schedule,
 )
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
@@ -65,6 +66,8 @@ def adopt(
     """Let hamgr run a Deployment or StatefulSet of one replica, such as deployment/mariadb. It restarts once."""
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         adoption = adopting.Adoption.read(leader, handover, agent or "")
+        if adoption.is_new:
+            require_no_schedule(handover, "adopt", "see docs/reference/backup.md")
         diagnosis = adoption.diagnose()
         click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
         adoption.check(diagnosis)

@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from hamgr.api.exits import Exit
+from hamgr.cib.instances import base_of
 from hamgr.cli.checks import check_disks, notes, removed_in_use, require_name
 from hamgr.cli.cluster_file import problems_in, read_valid
 from hamgr.cli.exits import CommandError
@@ -178,7 +179,9 @@ def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT,
         _tell(store, cluster_file, before, new)
     else:
         click.echo(as_document({**found.document(), "revision": new.number}, output))
-    for note in (*notes(cluster_file), *(warn_about_sets(cluster_file) if store.config.in_kubernetes else ())):
+    known = set(map(base_of, found.snapshot.configured.primitives)) if found.snapshot else set()
+    about_sets = warn_about_sets(cluster_file) if store.config.in_kubernetes else {}
+    for note in (*notes(cluster_file), *(text for server, text in about_sets.items() if server not in known)):
         click.echo(note, err=True)
     until_rest(store, wait_s)
     return Exit.OK

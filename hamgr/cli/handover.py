@@ -15,6 +15,9 @@ from hamgr.cli.screen import fitted
 from hamgr.cli.store_leader import StoreLeader
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import annotations_of, labels_of
+from hamgr.kube.workloads import LABEL_PROTECT, is_adopted
+from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.workload import AdoptionError, Workload
@@ -29,6 +32,20 @@ def report(line: str) -> None:
 
 def warn(text: str) -> None:
     click.echo(fitted(f"Warning: {text}\n"), err=True)
+
+
+def require_no_schedule(handover: Handover, verb: str, way_to_dump: str) -> None:
+    """Refuse a first conversion while snapshots are scheduled, which hamgr takes only of protected workloads."""
+    workload = handover.workload
+    if is_adopted(workload.obj):
+        return
+    for holder in (workload.obj, *handover.read_claims()):
+        if labels_of(holder).get(LABEL_PROTECT) == "true" and ANNOTATION_EVERY in annotations_of(holder):
+            raise AdoptionError(
+                f"cannot {verb} {workload}: its scheduled snapshots would end, because hamgr takes them only of "
+                f"protected workloads. End them with `hamgr snapshot {workload.arguments} --every off`, run this "
+                f"command again, and then schedule dumps: {way_to_dump}"
+            )
 
 
 def interrupt_on_termination() -> None:

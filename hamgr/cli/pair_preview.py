@@ -6,8 +6,7 @@ from hamgr.api.status import StatusDoc
 from hamgr.cli.change import difference
 from hamgr.cli.printed_steps import preview_patches
 from hamgr.cli.render.zones import explain_zone_losses
-from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, annotations_of, name_of
-from hamgr.kube.workloads import LABEL_PROTECT
+from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE, name_of
 from hamgr.resources.adoption.replicating import Replication
 from hamgr.resources.adoption.steps import Create, list_steps
 from hamgr.resources.adoption.workload import Workload
@@ -17,7 +16,6 @@ FAILOVERS = {
     "replica": "takes about 3 s and survives a zone, but can lose a commit that was cancelled with KILL.",
 }
 
-_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 _DETAILS = """\
 Each commit waits for the replica and a synced binary log (docs/reference/performance.md). All tables must be InnoDB.
@@ -49,7 +47,7 @@ def describe_details(replication: Replication) -> str:
 def describe_pair(replication: Replication, workload: Workload, *, has_manifest: bool) -> str:
     """Return what changes for the owner. has_manifest: False if Helm's post-renderer makes the edits."""
     if _is_conversion(replication):
-        edit = [_explain_manifest(workload, "Afterwards")] if has_manifest else []
+        edit = [_explain_manifest("Afterwards")] if has_manifest else []
         return "\n".join([*_describe_conversion(replication, workload), *edit])
     if replication.is_moving_over:
         change = "Both instances restart, one after the other. Expected downtime: one switchover."
@@ -74,7 +72,7 @@ def summarize_pair(
     yield from explain_zone_losses(status, [replication.pairing.server])
     yield from (f"Warning: {each.text}" for each in status.findings if replication.pairing.has_part(each.resource))
     if has_manifest and _is_conversion(replication):
-        yield _explain_manifest(workload, "Now")
+        yield _explain_manifest("Now")
     yield f"To undo: hamgr unreplicate {workload.arguments}"
 
 
@@ -114,9 +112,5 @@ def _name_services(replication: Replication, *, is_done: bool) -> str:
     return f"Writes: {writes if replication.write_services else none}. Reads: {new}Service {replication.read_service}."
 
 
-def _explain_manifest(workload: Workload, when: str) -> str:
-    has_label = f'"{LABEL_PROTECT}"' in annotations_of(workload.obj).get(_LAST_APPLIED, "")
-    return (
-        f"{when} your manifest needs `replicas: 0`, and `{LABEL_ROLE}: {ROLE_ACTIVE}` in the Service's selector."
-        + f" Remove its label {LABEL_PROTECT}." * has_label
-    )
+def _explain_manifest(when: str) -> str:
+    return f"{when} your manifest needs `replicas: 0`, and `{LABEL_ROLE}: {ROLE_ACTIVE}` in the Service's selector."

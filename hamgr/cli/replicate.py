@@ -8,6 +8,7 @@ from hamgr.cli.handover import (
     handover_options,
     interrupt_on_termination,
     open_workload,
+    require_no_schedule,
     tolerate_absent_leader,
     warn,
 )
@@ -28,9 +29,11 @@ from hamgr.resources.adoption.steps import rehearse_phases
 from hamgr.resources.adoption.workload import AdoptionError
 
 
-def _check(replication: replicating.Replication, *, only_prints: bool) -> list[str]:
+def _check(replication: replicating.Replication, handover: Handover, *, only_prints: bool) -> list[str]:
     """Return the warnings."""
     warnings: list[str] = []
+    if replication.is_new:
+        require_no_schedule(handover, "replicate", f"`hamgr manifest dump {handover.workload.arguments}`")
     replication.check()
     with tolerate_absent_leader(lambda why: warnings.extend(replication.guess_server(why)), only_prints=only_prints):
         warnings += replication.check_server()
@@ -42,8 +45,9 @@ def _plan_again(
 ) -> replicating.Replication:
     """Repeat every check after the question. Other steps than those shown are refused, and new warnings need a yes."""
     shown.require_current_plan()
-    current = replicating.Replication(leader, handover.reread(), wishes)
-    new = [each for each in _check(current, only_prints=False) if each not in warnings]
+    handover = handover.reread()
+    current = replicating.Replication(leader, handover, wishes)
+    new = [each for each in _check(current, handover, only_prints=False) if each not in warnings]
     if render_steps(current.list_phases()) != render_steps(shown.list_phases()):
         raise AdoptionError(
             f"cannot replicate {handover.workload}: its server or the cluster has changed since the preview. Run the "
@@ -101,7 +105,7 @@ def replicate(
         changes_workload = not (replication.is_written or (replication.is_return and is_adopted(found.obj)))
         only_prints = dry_run or bool(tool and changes_workload and not (helm and tool == "Helm"))
         is_short = wants_short_form(None, full=full or only_prints)
-        warnings = _check(replication, only_prints=only_prints)
+        warnings = _check(replication, handover, only_prints=only_prints)
         if only_prints and tool == "Helm" and wants_short_form(None, full=full or dry_run):
             # After the checks, so that nobody is sent to --helm with a server that would be refused anyway.
             raise AdoptionError(

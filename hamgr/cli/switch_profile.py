@@ -85,7 +85,7 @@ def _check_light(store: Store) -> None:
     if (revision := current(store)) is not None:
         file = parse_cluster_file(revision.text, "the applied cluster file")
         problems += find_unsupported(file)
-        for warning in warn_about_sets(file):
+        for warning in warn_about_sets(file).values():
             click.echo(warning, err=True)
     if problems:
         raise CommandError(f"nothing was changed: {'; '.join(problems)}", Exit.CONFIG)

@@ -27,8 +27,8 @@ def check_detection(facts: Facts) -> Iterator[Finding]:
 
 
 def check_sets(facts: Facts) -> Iterator[Finding]:
-    for text in warn_about_sets(facts.file, facts.names) if facts.is_light else ():
-        yield Finding("set-needs-api-server", text)
+    for server, text in warn_about_sets(facts.file, facts.names).items() if facts.is_light else ():
+        yield Finding("set-needs-api-server", text, resource=server)
 
 
 def check_partition(facts: Facts) -> Iterator[Finding]:

@@ -26,12 +26,12 @@ def find_unsupported(file: ClusterFile) -> list[str]:
     return found
 
 
-def warn_about_sets(file: ClusterFile, names: Names = NO_NAMES) -> list[str]:
-    """Return a sentence for each replicated set."""
+def warn_about_sets(file: ClusterFile, names: Names = NO_NAMES) -> dict[str, str]:
+    """Return a sentence for each replicated set, by the id of its server."""
     parts = primitives(file.to_live_cib())
     sets = {base_of(one.id) for one in parts if capabilities_of(file.agents, one.agent).replicates_data}
-    return [
-        f"writes to {name} can pause while the API server is away, if a server fails or restarts meanwhile. "
-        "Keep the light profile unless you need to rule that out (docs/reference/light.md#the-price)"
-        for name in map(names.of, sorted(sets))
-    ]
+    return {
+        server: f"writes to {names.of(server)} can pause while the API server is away, if a server fails or restarts "
+        "meanwhile. Keep the light profile unless you need to rule that out (docs/reference/light.md#the-price)"
+        for server in sorted(sets)
+    }

@@ -314,6 +314,16 @@ def _enable_events(session: Session, disabled: Collection[str]) -> None:
             session.run(f"ALTER DEFINER = {owner} EVENT {event} ENABLE")
 
 
+def why_not_in_clear(session: Session) -> str:
+    """Return why this server's data must not be copied without TLS, or an empty string."""
+    if not int(session.one("SELECT @@require_secure_transport")):
+        return ""
+    return (
+        "the server has require_secure_transport, but its data would be copied to the replicas in clear: set the "
+        "parameter copy_tls_secret or tls_secret (docs/modes/replication.md#tls)"
+    )
+
+
 def why_unfit(session: Session) -> str:
     """Return why no set can use this server, or an empty string.
 

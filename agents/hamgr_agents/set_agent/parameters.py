@@ -135,5 +135,9 @@ def copy_port_of(ctx: ActionContext) -> int:
     return ctx.integer("copy_port") or 4444
 
 
+def copies_in_clear(ctx: ActionContext) -> bool:
+    return not (ctx.text("tls_secret") or ctx.text("copy_tls_secret"))
+
+
 def promotes_without_disk(ctx: ActionContext) -> bool:
     return ctx.text("failover") == "replica"

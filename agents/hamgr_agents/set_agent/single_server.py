@@ -22,12 +22,13 @@ from hamgr_agents.durability import volume_at
 from hamgr_agents.observation import access
 from hamgr_agents.replication.instance_pod import find_data_directory
 from hamgr_agents.replication.server_command import explain_dormant_options, explain_unknown_command, list_words
-from hamgr_agents.replication.steps import why_misconfigured
+from hamgr_agents.replication.steps import why_misconfigured, why_not_in_clear
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.root_password import CHECK_ACCOUNT, PASSWORD_VARIABLES, explain_refused_root
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.client_settings import read_lasting_settings
 from hamgr_agents.set_agent.image_options import explain_image_options
+from hamgr_agents.set_agent.parameters import copies_in_clear
 from hamgr_agents.set_agent.single_settings import (
     Note,
     derive_parameters,
@@ -55,7 +56,7 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
     params |= {name: ctx.text(name) for name in ("log_bin", "container")}
     try:
-        return judge_pod(agent.login(ctx, pod), pod["spec"], params)
+        return judge_pod(agent.login(ctx, pod), pod["spec"], params, in_clear=copies_in_clear(ctx))
     except (KubeError, KeyError, ValueError) as error:
         return ActionResult(Ocf.ERR_GENERIC, said(error))
     except (pymysql.MySQLError, OSError) as error:
@@ -74,12 +75,15 @@ def _explain_refused_login(agent: SetAccess, ctx: ActionContext, pod: Obj) -> st
     return CHECK_ACCOUNT
 
 
-def judge_pod(login: Login, spec: Obj, params: Mapping[str, str]) -> ActionResult:
-    """Find the server's port and container by asking it, and judge it as `judge_settings` does. Raises ValueError."""
+def judge_pod(login: Login, spec: Obj, params: Mapping[str, str], *, in_clear: bool = False) -> ActionResult:
+    """Find the server's port and container by asking it, and judge it as `judge_settings` does. Raises ValueError.
+
+    in_clear: the set would copy its data without TLS.
+    """
     session, port = _connect(login, spec)
     with session:
         version, base, data = map(str, session.rows("SELECT @@version, @@basedir, @@datadir")[0])
-        if why := why_unsupported(version):
+        if why := why_unsupported(version) or (why_not_in_clear(session) if in_clear else ""):
             return ActionResult(Ocf.ERR_GENERIC, why)
         server = choose_container(spec, PurePosixPath(data), port, params.get("container", ""))
         if base.startswith("/opt/bitnami") and not server.get("command"):

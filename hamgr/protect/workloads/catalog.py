@@ -11,6 +11,7 @@ from math import inf
 from hamgr.cluster.memo import Memo
 from hamgr.kube.attachers import NAMESPACE
 from hamgr.kube.cache import Cache
+from hamgr.kube.claim_marks import MEMBER, read_marks
 from hamgr.kube.dns_pods import select_dns_pods
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
@@ -29,8 +30,8 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.platform_pods import select_platform_pods
 from hamgr.kube.pods import node_of
-from hamgr.kube.volumes import Claim, claims_of, written_claims
-from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS
+from hamgr.kube.volumes import Claim, claims_of, claims_of_set, written_claims
+from hamgr.kube.workloads import LABEL_PROTECT, WORKLOAD_KINDS, is_adopted
 from hamgr.protect.workloads.workload import (
     Placement,
     Workload,
@@ -171,7 +172,7 @@ class Catalog:
         return self._read().by_workload.get(workload, [])
 
     def list_labelled(self) -> list[tuple[Kind, Obj]]:
-        """Return the objects that have the label, whatever its value."""
+        """Return the objects that have the label, whatever its value, unless hamgr runs their pods."""
         with self._lock:
             return self._objects.of(self._count_label_changes(), self._list_objects)
 
@@ -204,7 +205,15 @@ class Catalog:
 
     def _list_objects(self) -> list[tuple[Kind, Obj]]:
         found = (*self.list_claim_users(), *((PVC, claim) for claim in self.cache.list(PVC)))
-        return [(kind, obj) for kind, obj in found if LABEL_PROTECT in labels_of(obj)]
+        labelled = ((kind, obj) for kind, obj in found if LABEL_PROTECT in labels_of(obj))
+        return [(kind, obj) for kind, obj in labelled if not self._is_run_by_hamgr(kind, obj)]
+
+    def _is_run_by_hamgr(self, kind: Kind, obj: Obj) -> bool:
+        """The label means nothing on a pair or an adopted workload. A pair that was applied anew lacks its gate."""
+        spec, name = obj["spec"], name_of(obj)
+        names = [name] if kind is PVC else [*claims_of(spec.get("template") or {}), *claims_of_set(name, spec).values()]
+        claims = filter(None, (self.cache.get(PVC, each, namespace_of(obj)) for each in names))
+        return is_adopted(obj) or any(read_marks(claim).copy == MEMBER for claim in claims)
 
     def _read(self) -> _Index:
         with self._lock:

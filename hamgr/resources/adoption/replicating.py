@@ -84,28 +84,28 @@ class Replication:
         workload = self._workload = handover.workload
         self.before = leader.read_file()
         recorded = find_pairing(handover, leader, self.before.file)
-        self._is_new = recorded is None
+        self.is_new = recorded is None
         pairing = recorded or self._plan_pairing()
         self.pairing = pairing = replace(pairing, failover=wishes.failover or pairing.failover)
         self._wanted_failover = wishes.failover
         self.pair = Pair(leader, handover, pairing)
-        if not self._is_new and self.pair.is_copy(self.before.file):
+        if not self.is_new and self.pair.is_copy(self.before.file):
             raise self._refuse(
                 "it is a copy of a pair in another namespace. Start it as a single server first, with "
                 f"`hamgr unreplicate {workload.arguments}`"
             )
-        self.is_written = not self._is_new and pairing.clone in pairing.list_ids(self.before.file, workload)
+        self.is_written = not self.is_new and pairing.clone in pairing.list_ids(self.before.file, workload)
         marks = self.pair.read_marks()
         if find_decision(pairing, workload.claims, marks) is not None:
             raise self._refuse(self._explain_stale_claim())
-        self._marks, self._is_unrecorded = marks, not self._is_new and self.pair.has_lost_record()
-        has_run = self._is_unrecorded or (not self._is_new and self.pair.read_primary() is not None)
+        self._marks, self._is_unrecorded = marks, not self.is_new and self.pair.has_lost_record()
+        has_run = self._is_unrecorded or (not self.is_new and self.pair.read_primary() is not None)
         self.is_return = has_run and not self.is_written
         if self.is_return and not pairing.kept and any(each.copy and not each.set for each in marks.values()):
             self.pairing = replace(pairing, kept={"events": "true"})  # it last ran under 0.4.0, which ran the events
         if not (self.is_written or self.is_return):  # in a pair that has run, another host name would restart a pod
             self.pairing = replace(pairing, hostname=choose_hostname(self._kube, workload))
-        self._has_begun = not self._is_new and (self.is_written or has_run or any(its.copy for its in marks.values()))
+        self._has_begun = not self.is_new and (self.is_written or has_run or any(its.copy for its in marks.values()))
         self._settings: dict[str, str] = {}
         self._version = ""  # of the single server, if it was asked
         self._brief_warnings: dict[str, str] = {}  # by the full text
@@ -113,7 +113,7 @@ class Replication:
         # An interrupted conversion is undone like one that was not, as long as no primary has served.
         is_unpromoted = self._left_settings and not (has_run or any(its.primary_claim for its in marks.values()))
         self._may_undo = not self._has_begun or is_unpromoted
-        self._has_old_record = self._is_new and leader.read_set_record(pairing.server) is not None
+        self._has_old_record = self.is_new and leader.read_set_record(pairing.server) is not None
         self._services, self._unmarks = self._find_services(), handover.make_mark_patches(given_back=False)
         ids = set() if self.is_written else {each.id for each in find_resources(self.before.file, workload)}
         self._without, self._removal = remove_resources(leader, self.before, ids, f"stop {workload} for a pair")
@@ -209,7 +209,7 @@ class Replication:
         return [*self._objects, Create(SERVICE, service)]
 
     def _explain_stale_claim(self) -> str:
-        if self._is_new:
+        if self.is_new:
             return f"claim {self.pairing.claims[1]} has an earlier replica's outdated data. Delete it first"
         return f"`hamgr unreplicate {self._workload.arguments}` has not finished. Run it again"
 
@@ -219,7 +219,7 @@ class Replication:
         pods = self._kube.list(POD.collection(workload.namespace)).items
         others = [pod for pod in pods if uid_of(pod) not in own and not has_ended(pod)]
         found = workload.list_selecting_services(self._kube)
-        for service in self._kube.list(SERVICE.collection(workload.namespace)).items if self._is_new else ():
+        for service in self._kube.list(SERVICE.collection(workload.namespace)).items if self.is_new else ():
             is_lost = name_of(service) not in map(name_of, found)
             if is_lost and any(selects(service, labels_of(pod)) for pod in pods if uid_of(pod) in own):
                 raise self._refuse(
@@ -227,7 +227,7 @@ class Replication:
                     "Select by the labels of the pod template"
                 )
         found = [each for each in found if annotations_of(each).get(ANNOTATION_ANY_ROLE) != "true"]
-        for service in found if self._is_new else ():
+        for service in found if self.is_new else ():
             if any(service["spec"]["selector"].items() <= labels_of(pod).items() for pod in others):
                 raise self._refuse(
                     f"Service {name_of(service)} also selects other pods, and would send clients to the replica. "
@@ -246,7 +246,7 @@ class Replication:
         ):
             if (found := self.pair.find(kind, name)) is not None:
                 # A claim from an undone attempt never had data: `unreplicate` marks one that had.
-                if labels_of(found).get(LABEL_MADE_FOR) != pairing.stem and (self._is_new or kind is PVC):
+                if labels_of(found).get(LABEL_MADE_FOR) != pairing.stem and (self.is_new or kind is PVC):
                     raise self._refuse(f"{kind.name} {name} exists already. Delete it")
                 if kind is PVC:
                     self._require_zone(found, wishes.zone)
@@ -401,7 +401,7 @@ class Replication:
         """Refuse only a new conversion: one that has begun must be able to end, and a pair to come back."""
         if not lacks_series(server):
             return []
-        if self._is_new and follows_public_tag(server):
+        if self.is_new and follows_public_tag(server):
             raise self._refuse(f"{describe_risk(server)}. {explain_pinning(self._workload, server, self._version)}")
         return [f"{describe_risk(server)}. Name the running series in the tag, or add a digest"]
 

@@ -58,12 +58,13 @@ def test_a_member_that_is_long_silent_is_reported():
 
 def test_a_replicated_set_is_allowed_with_a_warning():
     file = read_valid((EXAMPLES / "replicated-pair.yaml").read_text(), "")
-    (warning,) = warn_about_sets(file)
+    ((server, warning),) = warn_about_sets(file).items()
+    assert server == "mariadb", "so a command can leave out the warnings about other sets"
     assert (find_unsupported(file), "can pause while the API server is away" in warning) == ([], True)
 
 
 def test_the_warning_recommends_the_profile_of_the_guide_in_two_lines():
-    (warning,) = warn_about_sets(read_valid((EXAMPLES / "replicated-pair.yaml").read_text(), ""))
+    (warning,) = warn_about_sets(read_valid((EXAMPLES / "replicated-pair.yaml").read_text(), "")).values()
     assert "Keep the light profile" in warning
     assert "Keep the profile `light`" in (Path(__file__).parents[3] / "docs/pair.md").read_text()
     as_in_replicate = re.sub(r"writes to \S+", "Warning: writes to shop/deployment/mariadb", warning)
