@@ -91,6 +91,8 @@ class Adoption:
     def check(self, diagnosis: Diagnosis) -> None:
         if any(each.severity == CRITICAL and _is_refused(each.code) for each in diagnosis.findings):
             raise AdoptionError(f"cannot adopt {self._workload}: a failover would not work. Nothing was changed")
+        if self.restarts:
+            self._handover.require_usable_claims("adopt", self._leader.read_status().disks)
         if self.is_new and self.before.is_applied:
             require_no_maintenance(self._leader)
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from hamgr.api.status import some_of
+from hamgr.api.status import DiskStatus, some_of
 from hamgr.kube.downgrades import explain_hold, find_downgrades
 from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
@@ -43,6 +43,7 @@ from hamgr.kube.rights import Right, find_missing
 from hamgr.kube.services import set_flag
 from hamgr.kube.volumes import attached_pv, before_scaling
 from hamgr.kube.workloads import has_gate, is_adopted
+from hamgr.resources.adoption.needed_disks import explain_unusable
 from hamgr.resources.adoption.pairing import explain_copy
 from hamgr.resources.adoption.served_images import SERVED_IMAGES, sketch_last_writer
 from hamgr.resources.adoption.workload import AdoptionError, Patch, Workload
@@ -128,6 +129,12 @@ class Handover:
                     f"{self.workload} could not run without hamgr: remove {some_of(reserved)} from ConfigMap "
                     f"{self.workload.namespace}/{_RESERVED_CLAIMS} first"
                 )
+
+    def require_usable_claims(self, verb: str, usage: Iterable[DiskStatus] = ()) -> None:
+        """Refuse to stop a server that could not start again. usage: from the status."""
+        is_serving = any(map(is_ready, self.workload.list_pods(self.kube)))
+        if is_serving and (why := explain_unusable(self.kube, self.read_claims(), usage)):
+            raise AdoptionError(f"cannot {verb} {self.workload}: {why}. Repair that first: see `hamgr status`")
 
     def require_current_data(self, except_for: Container[str] = ()) -> None:
         """A disk of a set may be behind another."""
@@ -243,6 +250,7 @@ class Handover:
         if not self.workload.exists:
             return
         self.require_unreserved_claims()
+        self.require_usable_claims("release")
         if self.workload.spec.get("paused"):
             resume = f"`kubectl -n {self.workload.namespace} rollout resume {self.workload}`"
             raise AdoptionError(f"cannot release {self.workload}: its rollout is paused. Run {resume}")

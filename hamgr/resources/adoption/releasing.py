@@ -65,7 +65,10 @@ class Release:
             refuse_mistaken_name(handover.kube, workload)
             require_sole_writer(handover.kube, workload)
             return
-        own = [leaf for leaf in self._leader.read_status().leaves() if leaf.id in self.ids]
+        status = self._leader.read_status()
+        if workload.exists:
+            handover.require_usable_claims("release", status.disks)
+        own = [leaf for leaf in status.leaves() if leaf.id in self.ids]
         if held := [leaf.id for leaf in own if leaf.maintenance or not leaf.managed]:
             raise AdoptionError(
                 f"cannot release {workload}: hamgr may not stop {some_of(held)}. Run `hamgr manage {held[0]}` or "

@@ -45,6 +45,7 @@ from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.image_probe import explain_needed_command
 from hamgr.resources.adoption.leader import ClusterText, FileChanged, Leader
 from hamgr.resources.adoption.moving_tag import describe_risk, explain_pinning, follows_public_tag, lacks_series
+from hamgr.resources.adoption.needed_disks import explain_unusable
 from hamgr.resources.adoption.own_account import add_keys, list_move_phases
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pair_network import check_policies
@@ -295,6 +296,8 @@ class Replication:
             self._check_return()
         elif not self.pairing.failover:
             self._require_movable_disk()
+        if not (self.is_written or self.is_return):
+            self._require_usable_claims()
         self.pair.require_no_fence()
         require_no_maintenance(self._leader)
         if len(set(self._leader.read_versions().values())) > 1:
@@ -311,6 +314,12 @@ class Replication:
                 f"it is a pair with `failover: {self.failover}` already. To change that, run "
                 f"`hamgr set {self._workload.arguments} param.failover={self._wanted_failover}`"
             )
+
+    def _require_usable_claims(self) -> None:
+        """A conversion that has stopped the server must be able to end."""
+        usage = self._leader.read_status().disks
+        if self.find_primary_node() and (why := explain_unusable(self._kube, self.pair.read_claims(), usage)):
+            raise self._refuse(f"{why}. Repair that first: see `hamgr status`")
 
     def _require_movable_disk(self) -> None:
         claim, members = self._handover.read_claims()[0], self._list_usable_nodes(self._leader.read_status())

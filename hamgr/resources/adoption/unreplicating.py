@@ -10,7 +10,7 @@ from functools import cached_property, partial
 from hamgr.api.requests import Switchover
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.kube.claim_marks import clear_marks, mark_single_settings, mark_stale
-from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
+from hamgr.kube.objects import BUDGET, PVC, SECRET, Obj, is_terminating, labels_of, name_of
 from hamgr.kube.pods import is_ready
 from hamgr.kube.services import is_headless
 from hamgr.kube.volumes import claims_of
@@ -19,6 +19,7 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.resources.adoption.adopting import Adoption
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
+from hamgr.resources.adoption.needed_disks import explain_unusable
 from hamgr.resources.adoption.own_account import remove_account
 from hamgr.resources.adoption.pair import Pair, find_pairing
 from hamgr.resources.adoption.pairing import ADOPTED, LABEL_MADE_FOR, PROTECTED
@@ -103,10 +104,23 @@ class Unreplication:
                     f"hamgr may not stop {self.pairing.clone}: run `hamgr manage {self.pairing.clone}` or "
                     "`hamgr maintenance off`"
                 )
+            self._check_kept_claim(status)
             if self._needs_switchover:
                 self._find_backlog()
             else:
                 self._check_damage(status)
+
+    def _check_kept_claim(self, status: StatusDoc) -> None:
+        kube, claims = self._handover.kube, {name_of(claim): claim for claim in self._pair.read_claims()}
+        if not (why := explain_unusable(kube, [claims[self.kept]], status.disks)):
+            return
+        other = 1 - self.keep
+        is_other_usable = self.other in claims and not explain_unusable(kube, [claims[self.other]], status.disks)
+        has_choice = is_other_usable and self._has_served and self.pairing.can_keep(other)
+        choice = f". Or keep the disk of claim {self.other} with --keep {other}" if has_choice else ""
+        raise AdoptionError(
+            f"cannot unreplicate {self._workload}: {why}. Repair that first: see `hamgr status`{choice}"
+        )
 
     def _check_damage(self, status: StatusDoc) -> None:
         """A primary that crashed with tables that are not crash-safe may lack rows, whatever its GTIDs say."""
@@ -206,9 +220,11 @@ class Unreplication:
         """Nothing is copied before the first promotion, so until then the other claim is not stale, but empty."""
         pairing, workload = self.pairing, self._workload
         yield Change(replace(pairing, survivor=self.keep if self._has_served else None).record_on(workload))
-        if self.other in self.marks:
+        if (other := self._pair.find(PVC, self.other)) is not None:
             marks = mark_stale(pairing.server, self.kept) if self._has_served else clear_marks()
-            yield Change(pairing.patch_claim(workload.namespace, 1 - self.keep, marks))
+            yield Change(
+                pairing.patch_claim(workload.namespace, 1 - self.keep, marks), is_cleanup=is_terminating(other)
+            )
         yield Change(pairing.patch_claim(workload.namespace, self.keep, clear_marks()))
         if self._has_served and not self._is_adopted_again:
             yield recover_disk(self._single, pairing.kept.get("container", ""), is_clean=self._is_clean)

@@ -1,8 +1,12 @@
 """What a change of mode refuses before it stops a server."""
 
+from dataclasses import replace
+
 import pytest
 from fixtures.mode_world import Killed, World
 
+from hamgr.api.status import DiskStatus
+from hamgr.kube.objects import PV, PVC
 from hamgr.kube.workloads import PROTECTED
 from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 
@@ -38,3 +42,41 @@ def test_a_schedule_stops_no_resumed_conversion_no_existing_pair_and_no_way_back
         apply_schedule(world)
         world.order(verb)
     assert world.read(world.kind, "db")["metadata"]["labels"] == PROTECTED
+
+
+def delete_claim(world):
+    world.read(PVC, "data")["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
+
+
+def delete_volume(world):
+    world.objects[PV.path("pv-data")]["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
+
+
+def fill_disk(world, available=1 << 20, capacity=20 << 30):
+    read_status, disk = world.read_status, DiskStatus("shop/deployment/db", "data", capacity, available)
+    world.read_status = lambda: replace(read_status(), disks=(disk,))
+
+
+@pytest.mark.parametrize(
+    ("harm", "why"),
+    [(delete_claim, "claim data is being deleted"), (delete_volume, "pv-data of claim data"), (fill_disk, "is full")],
+)
+@pytest.mark.parametrize(
+    ("past", "verb"), [("", "adopt"), ("", "replicate"), ("adopt", "release"), ("replicate", "unreplicate")]
+)
+def test_no_server_is_stopped_that_could_not_start_again(past, verb, harm, why):
+    world = World()
+    if past:
+        world.order(past)
+    harm(world)
+    before = world.read_state()
+    refusal = str(world.run(verb).exception)
+    assert (why in refusal, "--keep 1" in refusal) == (True, verb == "unreplicate")
+    assert world.read_state() == before
+
+
+@pytest.mark.parametrize(("available", "capacity"), [(1 << 30, 1 << 40), (30 << 20, 128 << 20), (0, 0)])
+def test_a_disk_that_is_only_low_or_small_or_unmeasured_stops_nothing(available, capacity):
+    world = World()
+    fill_disk(world, available, capacity)
+    world.order("replicate")

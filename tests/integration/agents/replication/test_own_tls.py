@@ -7,12 +7,14 @@ import ssl
 import subprocess
 import threading
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 
 import pymysql
 import pytest
 import trustme
 from fixtures.replicated_set import ReplicatedSet, started
 from hamgr_agents.replication.instance_pod import certificate_arguments
+from hamgr_agents.replication.outcomes import CannotInitialize
 from hamgr_agents.replication.sidecar import ledger_entry
 from hamgr_agents.sql import authorities
 from integration.agents.replication import test_tls
@@ -107,6 +109,18 @@ def test_a_server_that_requires_tls_is_copied_and_followed_by_tls(databases, tmp
     for server in servers:
         connect(server).close()
         connect(server, ssl=ssl.create_default_context(cafile=tmp_path / "own/ca.crt")).close()
+
+
+def test_a_new_set_does_not_begin_if_it_would_copy_such_a_server_in_clear(databases, tmp_path):
+    (server,) = servers = databases(1)
+    server.kill()
+    server.start(*issue(tmp_path / "own"))
+    made = ReplicatedSet(servers)
+    made.terms = replace(made.terms, copies_in_clear=True)
+    with pytest.raises(CannotInitialize, match="set the parameter copy_tls_secret or tls_secret"):
+        made.promote(0)
+    made.shared.write({"term": 3})  # as after a restore of the store
+    made.promote(0)
 
 
 def test_an_expired_certificate_of_the_server_does_not_stop_replication(databases, tmp_path):
