@@ -107,8 +107,7 @@ def audit_tables(session: Session, *, replicated: bool) -> Findings:
     risks, notes = [], []
     if unsafe := [f"{name} ({engine})" for name, engine in engines.items() if engine in unsafe_engines]:
         effect = "lose rows and stop replication" if replicated else "lose rows"
-        then = ", and a crashed primary then waits for `hamgr reseed`" if replicated else ""
-        risks.append(f"a crash can {effect} in {format_tables(unsafe)}{then}: use ALTER TABLE ... ENGINE=InnoDB")
+        risks.append(f"a crash can {effect} in {format_tables(unsafe)}: use ALTER TABLE ... ENGINE=InnoDB")
     if replicated and (in_memory := [name for name, engine in engines.items() if engine == "MEMORY"]):
         notes.append(f"a replica that has restarted lacks the older rows of the MEMORY {format_tables(in_memory)}")
     if replicated and (keyless := sorted(engines.keys() - {name for (name,) in session.rows(_KEYED)})):

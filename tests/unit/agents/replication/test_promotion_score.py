@@ -249,9 +249,10 @@ def prepared(since: str) -> dict[str, Any]:
         "phase": "Running",
         "conditions": [{"type": "Ready", "status": "False"}],
         "initContainerStatuses": [{"name": PREPARE, "state": state}],
-        "containerStatuses": [{"name": "main", "containerID": "c", "state": {"running": {"startedAt": "then"}}}],
+        "containerStatuses": [{"name": "main", "containerID": "c", "state": {"running": {}}}],
     }
-    return {"metadata": {"name": "db-0-n1", "uid": "u"}, "spec": {"nodeName": "n1"}, "status": status}
+    spec = {"nodeName": "n1", "containers": [{"name": "main"}]}
+    return {"metadata": {"name": "db-0-n1", "uid": "u"}, "spec": spec, "status": status}
 
 
 def test_data_that_are_prepared_again_in_a_new_sandbox_are_no_copy_of_hours() -> None:
