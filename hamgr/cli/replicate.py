@@ -14,6 +14,7 @@ from hamgr.cli.handover import (
 )
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import full_option
+from hamgr.cli.pair_claims import PairClaims
 from hamgr.cli.pair_preview import FAILOVERS, describe_details, describe_pair, summarize_pair
 from hamgr.cli.post_render import explain_helm_route
 from hamgr.cli.printed_steps import render_steps
@@ -60,6 +61,27 @@ def _plan_again(
     return current
 
 
+def _renew(claims: PairClaims, *, yes: bool, dry_run: bool) -> int:
+    """Make a pair whole whose claim was deleted."""
+    pair, workload = claims.pair, claims.pair.handover.workload
+    claims.check_renewal()
+    text = f"An interrupted run has created the claims of {workload} again. The pair only has to start."
+    if deleted := claims.list_deleted():
+        text = (
+            f"Claim {' and '.join(deleted)} was deleted. It is created again on the same disk, which gets the reclaim "
+            "policy Retain. Expected downtime: one restart of both servers. No write is lost."
+        )
+    click.echo(fitted(text))
+    if dry_run:
+        return Exit.OK
+    confirm(f"Repair {workload}?", yes)
+    claims.renew()
+    pair.handover.wait(pair.find_unpromoted)
+    pair.handover.wait(pair.find_uncopied, per_answer=True)
+    click.echo(f"{workload} is a whole pair again.")
+    return Exit.OK
+
+
 @click.command()
 @click.argument("workload", metavar="KIND/NAME")
 @click.option("--zone", default="", help="The replica's zone.  [default: any other than the primary's]")
@@ -96,9 +118,15 @@ def replicate(
 ) -> int:
     """Turn a single MariaDB into a primary and a replica in two zones. It restarts once; run it again to resume.
 
-    It also gives an earlier pair its Service for reads, and takes back a pair that the cluster file lacks.
+    It also creates a pair's deleted claim again, gives an earlier pair its Service for reads, and takes back a pair
+    that the cluster file lacks.
     """
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
+        if (claims := PairClaims.read(leader, handover)) is not None and claims.needs_renewal:
+            return _renew(claims, yes=yes, dry_run=dry_run)
+        if claims is not None and claims.unfinished is not None:
+            command = f"hamgr unreplicate {handover.workload.arguments}"
+            raise AdoptionError(f"cannot replicate {handover.workload}: `{command}` has not finished. Run it again")
         found, tool = handover.workload, find_manager(handover.workload.obj)
         wishes = Wishes(zone, same_zone, anyway, failover, own_account)
         replication = replicating.Replication(leader, handover, wishes)
@@ -115,8 +143,8 @@ def replicate(
         for text in filter(None, map(replication.drop_routine_notes, warnings) if is_short else warnings):
             warn(text)
         rehearse_phases(replication.list_phases(), handover, leader, only_prints=only_prints)
-        claims = [(found.namespace, name) for name in replication.pairing.claims]
-        retention = Retention.find(handover.kube, () if retain is False else claims, with_unbound=True)
+        disks = [(found.namespace, name) for name in replication.pairing.claims]
+        retention = Retention.find(handover.kube, () if retain is False else disks, with_unbound=True)
         if only_prints:
             click.echo(describe_pair(replication, found, has_manifest=True), err=True)
             for line in retention.preview():

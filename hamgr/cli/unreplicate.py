@@ -1,6 +1,7 @@
 """`hamgr unreplicate`: turns a pair back into the single database that it was."""
 
 from collections.abc import Iterator
+from functools import partial
 
 import click
 from click.core import ParameterSource
@@ -16,7 +17,9 @@ from hamgr.cli.handover import (
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.manifest_edits import explain_single_manifest
 from hamgr.cli.output import full_option
+from hamgr.cli.pair_claims import PairClaims
 from hamgr.cli.printed_steps import preview_patches, render_steps
+from hamgr.cli.restore.record import Record
 from hamgr.cli.screen import fitted, wants_short_form
 from hamgr.cli.use_disk import start_on_disk
 from hamgr.doctor.lenders import find_manager
@@ -38,14 +41,45 @@ def _describe(planned: unreplicating.Unreplication, workload: Workload) -> str:
         "stops working, without an alert: replace it with a plain dump.\n"
         for step in planned.read_service_removal
     )
+    disks = (
+        f"claim {planned.kept}, {_explain_mode(planned.pairing.mode)}. Claim {planned.other} stays until you delete it."
+    )
+    if planned.moves:
+        disks = (
+            f"the disk of claim {planned.kept}, {_explain_mode(planned.pairing.mode)}. That disk moves to claim "
+            f"{planned.other}, whose own disk is kept. Both get the reclaim policy Retain."
+        )
     return (
-        f"{workload} will run on claim {planned.kept}, {_explain_mode(planned.pairing.mode)}. "
-        f"Claim {planned.other} stays until you delete it.\n"
+        f"{workload} will run on {disks}\n"
         f"{reads}The server gets the argument {HIDE_SAVED}, so that dumps leave out that directory.\n"
         "Its own configuration applies again, also for the event scheduler and for durability.\n"
         f"{explain_single_manifest(workload, is_adopted=planned.pairing.mode == ADOPTED)}\n"
         "Expected downtime: one restart, after a switchover if the other instance is the primary.\n"
     )
+
+
+def _summarize_move(planned: unreplicating.Unreplication, workload: Workload, moved: Record) -> Iterator[str]:
+    first, second = planned.pairing.claims
+    text = f"{workload} is a single database again, {_explain_mode(planned.pairing.mode)}."
+    yield f"{text} Claim {first} has the disk of {second}, which is gone: do not name {second} in your manifest."
+    if moved.replaced:
+        doubts = [each.stray_writes for name, each in planned.marks.items() if name == first and each.stray_writes]
+        doubts += [f"a crash may have cost rows of {planned.damaged_tables}"] if planned.damaged_tables else []
+        check = f" Check it first: {'; '.join(doubts)}." if doubts else ""
+        yield f"The old disk, pv/{moved.replaced}, lacks later writes, and costs money until you delete it.{check}"
+    yield explain_single_manifest(workload, is_adopted=planned.pairing.mode == ADOPTED)
+
+
+def _finish_move(claims: PairClaims, record: Record, *, yes: bool, dry_run: bool) -> None:
+    """Until the disk has arrived, no other step can be computed."""
+    workload = claims.pair.handover.workload
+    if claims.is_written:
+        raise AdoptionError(f"cannot unreplicate {workload}: `hamgr replicate {workload.arguments}` has not finished")
+    text = f"an interrupted run was moving pv/{record.volume} to claim {record.claim_name}"
+    if dry_run:
+        raise AdoptionError(f"cannot print the steps for {workload}: {text}. Run the command without --dry-run")
+    confirm(f"For {workload}, {text}. Finish that?", yes)
+    claims.move(record)
 
 
 def _summarize(planned: unreplicating.Unreplication, workload: Workload) -> Iterator[str]:
@@ -90,15 +124,28 @@ def unreplicate(
 
     A copy in another namespace, or a pair that hamgr has no record of, keeps the disk that has every write.
     """
-    with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
+    with open_workload(target(ctx), workload, namespace, timeout) as (leader, opened):
+        handover = opened
+        claims = PairClaims.read(leader, handover)
+        moved = claims.unfinished if claims else None
+        if claims is not None and moved is not None:
+            _finish_move(claims, moved, yes=yes, dry_run=dry_run)
+            handover = handover.reread()
+        elif claims is not None and not (claims.is_written or dry_run):
+            claims.end_swap()
         is_named = ctx.get_parameter_source("keep") is not ParameterSource.DEFAULT
         if choice := choose_unrecorded_disk(leader, handover, keep if is_named else None):
             start_on_disk(handover, choice, accept_loss=False, yes=yes, dry_run=dry_run, may_choose=not is_named)
             return Exit.OK
         found, tool = handover.workload, find_manager(handover.workload.obj)
         only_prints = dry_run or tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
-        planned = unreplicating.Unreplication(leader, handover, keep)
+        planned = unreplicating.Unreplication(leader, handover, keep, may_move=not only_prints)
         planned.check()
+        move = None
+        if claims is not None and planned.moves:
+            claims.check(list(planned.pairing.claims))
+            moved = claims.plan_move()
+            move = partial(claims.move, moved)
         if only_prints:
             planned.confirm_disk()
         rehearse_phases(planned.list_phases(), handover, leader, only_prints=only_prints)
@@ -113,6 +160,8 @@ def unreplicate(
             click.echo(f"{changes}\n\n{preview_patches(planned.list_phases())}\n")
         click.echo(fitted(_describe(planned, found)))
         confirm(f"Unreplicate {found}?", yes)
-        planned.run()
-        report("\n".join(_summarize(planned, found)))
+        if claims is not None and planned.moves:
+            claims.retain_disks()
+        planned.run(move)
+        report("\n".join(_summarize_move(planned, found, moved) if moved else _summarize(planned, found)))
     return Exit.OK

@@ -85,7 +85,8 @@ def test_a_reset_selector_and_a_foreign_server_are_undone_and_their_writes_are_k
         assert rows == [[(7,)], []]
         reseed(stage, 0)
 
-        stage.convert("unreplicate", "--keep=1")
+        stage.order("disable", "mariadb-set", "--wait")
+        stage.order("use-disk", stage.claims[1], "--yes")
         with pytest.raises(NotInTime, match="may still write"):
             stage.order("use-disk", stage.claims[0], "--accept-loss", "--yes")
         volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": stage.claims[0]}}]

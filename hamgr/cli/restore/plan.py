@@ -108,6 +108,8 @@ def _describe_losses(subject: Subject, source: Source) -> Iterator[str]:
             yield f"Warning: that is not this claim's data. It comes from claim {came_from}."
         else:
             yield "Warning: hamgr cannot tell which claim that data comes from."
+    if isinstance(source, KeptVolume) and source.is_stale:
+        yield "Warning: that disk is stale. Its pair went on with another one, possibly long before that time."
     if subject.volume is not None:
         is_same_disk = isinstance(source, Snapshot) and source.volume in ("", name_of(subject.volume))
         writes = "Every write since then" if is_same_disk else "Every write that only the present disk has"

@@ -11,6 +11,7 @@ from hamgr.cli.restore.record import name_staging_claim
 from hamgr.cli.restore.reservation import ANNOTATION_ORIGIN, read_capacity, read_data_time
 from hamgr.cli.snapshots.new_disk import read_ready_snapshot
 from hamgr.cli.snapshots.subject import Subject, find_object, find_snapshot, list_all_snapshots
+from hamgr.kube.claim_marks import ANNOTATION_COPY, STALE
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, Obj, annotations_of, is_terminating, name_of
 from hamgr.kube.reclaim import ANNOTATION_RESTORED, is_retained
@@ -40,6 +41,11 @@ class KeptVolume:
     @property
     def taken_at(self) -> float:
         return read_data_time(self.obj)
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether `unreplicate --keep 1` has gone on with the pair's other disk."""
+        return annotations_of(self.obj).get(ANNOTATION_COPY) == STALE
 
     @property
     def is_free(self) -> bool:
@@ -113,6 +119,8 @@ def _describe_kind(source: Source) -> str:
     if isinstance(source, Snapshot):
         kind = "a snapshot" if source.claim else "an imported snapshot"
         return f"{kind}, tested on {source.tested[:10]}" if source.tested else f"{kind}, not tested"
+    if source.is_stale:
+        return "a stale disk of a former pair, which lacks later writes"
     annotations = annotations_of(source.obj)
     origin = annotations.get(ANNOTATION_ORIGIN) or annotations.get(ANNOTATION_RESTORED, _VOLUME)
     return "a kept disk" if origin.startswith(_VOLUME) else f"a kept disk, restored from {origin}"

@@ -15,6 +15,7 @@ from hamgr.cli.screen import say
 from hamgr.cli.snapshots.new_disk import explain_pending
 from hamgr.cli.snapshots.revisions import annotate_revisions
 from hamgr.cli.snapshots.subject import Subject, find_object, has_pod_for
+from hamgr.kube.claim_marks import ANNOTATION_COPY
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -188,6 +189,8 @@ def _start_server(kube: Kube, subject: Subject, workload: Obj, record: Record, r
     claim = reading.claim
     assert claim is not None
     correct_capacity(kube, reading.volume, claim)
+    if ANNOTATION_COPY in annotations_of(reading.volume):  # a stale disk of a pair is the current one from now on
+        kube.patch_merge(PV.path(record.volume), {"metadata": {"annotations": {ANNOTATION_COPY: None}}})
     release_others(kube, subject, record.volume)
     # A claim that a manifest or a StatefulSet has created meanwhile lacks what was added to the old one.
     labels = {key: value for key, value in labels_of(record.claim).items() if key not in labels_of(claim)}

@@ -15,6 +15,7 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, PV, PVC, STATEFUL_SET, Kind, Obj, listed_in, name_of
 from hamgr.kube.pods import node_of
+from hamgr.kube.reclaim import is_being_restored
 from hamgr.kube.snapshots import NO_SNAPSHOT_API, find_snapshot_kind
 from hamgr.kube.volumes import claims_of, claims_of_set, find_bound_pv
 from hamgr.kube.workloads import ANNOTATION_PAIR, WORDS, WORKLOAD_KINDS, is_adopted
@@ -23,6 +24,7 @@ from hamgr.protect.workloads.workload import Workload, parse_reference
 
 WITHOUT_SERVER = "with `replicas: 0` so that no server starts on an empty disk"
 _ON_ITS_OWN = "hamgr runs its server. Follow docs/reference/backup.md, or release it first"
+_SWAP_OF_A_PAIR = "`hamgr replicate` or `hamgr unreplicate` has begun to replace its claim. Run that command again"
 _PAIR_GUIDE = 'it is a pair. See "Back up" and "Restore a table" in docs/pair.md'
 
 
@@ -93,6 +95,8 @@ def read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Workload,
     Raises CommandError, KubeError, SnapshotError.
     """
     kind, obj, claims = _read_workload(kube, reference, namespace)
+    if is_adopted(obj) and is_being_restored(obj):
+        raise SnapshotError(_SWAP_OF_A_PAIR)
     if is_adopted(obj):
         raise SnapshotError(_PAIR_GUIDE if ANNOTATION_PAIR in obj["metadata"].get("annotations", {}) else _ON_ITS_OWN)
     if not claims:

@@ -3,7 +3,7 @@
 Only the disk of the last primary may serve alone. That is checked after the set has stopped, when it cannot change.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import cached_property, partial
 
@@ -50,9 +50,12 @@ class Unreplication:
 
     keep: the instance whose disk stays, unless an interrupted run has decided that already.
     is_unwritten: the caller knows that this pair never was in the cluster file. A set of its name is then another's.
+    may_move: `run` can put the disk of instance 1 behind the first claim. Printed steps name the second claim instead.
     """
 
-    def __init__(self, leader: Leader, handover: Handover, keep: int, *, is_unwritten: bool = False) -> None:
+    def __init__(
+        self, leader: Leader, handover: Handover, keep: int, *, is_unwritten: bool = False, may_move: bool = False
+    ) -> None:
         self._leader, self._handover = leader, handover
         kube, workload = handover.kube, handover.workload
         self._workload, self.before = workload, leader.read_file()
@@ -80,12 +83,14 @@ class Unreplication:
         self._made = [(kind, obj) for kind, obj in found if obj and labels_of(obj).get(LABEL_MADE_FOR) == pairing.stem]
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
         self.read_service_removal = delete_read_service(handover, pairing.stem)
-        self._disk = pairing.make_disk_patch(workload, self.keep) if self._has_served else {}
-        self._single = replace(handover, workload=workload.with_claim(self.kept))
+        self.moves = may_move and self.keep == 1 and decision is None
+        number = 0 if self.moves else self.keep
+        self._disk = pairing.make_disk_patch(workload, number) if self._has_served else {}
+        self._single = replace(handover, workload=workload.with_claim(pairing.claims[number]))
         self.damaged_tables = ""
         self._adoption, self._is_clean = None, False
         self._is_adopted_again = not self._ids and bool(find_application(self.before.file, workload))
-        if pairing.mode == ADOPTED:
+        if pairing.mode == ADOPTED and not self.moves:  # after a move, the steps are computed again
             services = [each for each in workload.find_services(kube) if not is_headless(each)]
             self._adoption = Adoption(leader, self._single, self.after, services, login=pairing.login)
 
@@ -152,15 +157,24 @@ class Unreplication:
         require_survivor(pairing, self._workload, self.keep, primary)
 
     def list_phases(self) -> list[Phase]:
-        return [*self._list_stop_phases(), *self._list_start_phases()]
+        """The steps after a move are known only once it has ended."""
+        return [*self._list_stop_phases(), *(() if self.moves else self._list_start_phases())]
 
-    def run(self) -> None:
-        """The steps after the stop are computed again, because an instance may have been promoted until then."""
+    def run(self, move: Callable[[], None] | None = None) -> None:
+        """The steps after the stop are computed again, because an instance may have been promoted until then.
+
+        move: called if `moves`. It records instance 0 as the survivor.
+        """
         stopped, phases = self, self._list_stop_phases()
         if phases:
             was_up, fences = self._is_kept_instance_up(), self._list_lost_nodes()
             run_phases(phases[:1], self._handover, self._leader)
-            stopped = Unreplication(self._leader, self._handover.reread(), self.keep)
+            stopped = Unreplication(self._leader, self._handover.reread(), self.keep, may_move=self.moves)
+            if stopped.moves:
+                assert move is not None
+                title = f"Moving the disk of claim {self.kept} to claim {self.other}"
+                run_phases([*stopped.list_phases()[1:], Phase(title, [Do("", move)])], self._handover, self._leader)
+                stopped = Unreplication(self._leader, self._handover.reread(), 0)
             stopped._is_clean = was_up and self._list_lost_nodes() <= fences
         *start, clean_up = stopped.list_phases()[1 if stopped._must_confirm else 0 :]
         run_phases(start, self._handover, self._leader)

@@ -7,6 +7,7 @@ from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
 from hamgr.cluster.disk_findings import read_volume
 from hamgr.cluster.pod_specs import Source
+from hamgr.kube.claim_marks import read_marks
 from hamgr.kube.downgrades import is_held_back
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
@@ -128,6 +129,11 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
     """Why the disk of a claim is about to be destroyed, and the way out; empty: it is not."""
     told = "/".join(claim)
     named = name_of(pv) if pv is not None else "its PersistentVolume"
+    if pvc is not None and is_terminating(pvc) and (pair := read_marks(pvc).pair):
+        return (
+            f"claim {told} is being deleted: kubelets refuse new pods with it, so its server cannot restart or fail "
+            f"over. To create it again on the same disk, run `hamgr replicate {pair} -n {claim[0]}`"
+        )
     if pvc is not None and is_terminating(pvc):
         return (
             f"claim {told} is being deleted: kubelets refuse new pods with it, so nothing can start or fail over. "

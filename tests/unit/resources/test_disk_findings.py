@@ -294,3 +294,9 @@ def test_a_set_whose_statefulset_deletes_claims_is_told_of_before_it_has_to_fail
     spec = {"replicas": 0, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
     (found,) = busy_workloads({"db:0": source}, {source: {"spec": spec}})
     assert "whenScaled to Retain" in found.text
+
+
+def test_the_deleted_claim_of_a_pair_gets_one_command() -> None:
+    claim = pvc(**LEAVING)
+    claim["metadata"]["annotations"] = {"hamgr.io/set-pair": "statefulset/db"}
+    assert doomed_disk(DATA, claim, pv()).endswith(f"run `hamgr replicate statefulset/db -n {DATA[0]}`")
