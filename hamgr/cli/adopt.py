@@ -67,7 +67,7 @@ def adopt(
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         adoption = adopting.Adoption.read(leader, handover, agent or "")
         if adoption.is_new:
-            require_no_schedule(handover, "adopt", "see docs/reference/backup.md")
+            require_no_schedule(handover, "adopt")
         diagnosis = adoption.diagnose()
         click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
         adoption.check(diagnosis)

@@ -34,7 +34,7 @@ def warn(text: str) -> None:
     click.echo(fitted(f"Warning: {text}\n"), err=True)
 
 
-def require_no_schedule(handover: Handover, verb: str, way_to_dump: str) -> None:
+def require_no_schedule(handover: Handover, verb: str) -> None:
     """Refuse a first conversion while snapshots are scheduled, which hamgr takes only of protected workloads."""
     workload = handover.workload
     if is_adopted(workload.obj):
@@ -44,7 +44,7 @@ def require_no_schedule(handover: Handover, verb: str, way_to_dump: str) -> None
             raise AdoptionError(
                 f"cannot {verb} {workload}: its scheduled snapshots would end, because hamgr takes them only of "
                 f"protected workloads. End them with `hamgr snapshot {workload.arguments} --every off`, run this "
-                f"command again, and then schedule dumps: {way_to_dump}"
+                f"command again, and then schedule dumps: `hamgr manifest dump {workload.arguments}`"
             )
 
 

@@ -34,7 +34,7 @@ def _check(replication: replicating.Replication, handover: Handover, *, only_pri
     """Return the warnings."""
     warnings: list[str] = []
     if replication.is_new:
-        require_no_schedule(handover, "replicate", f"`hamgr manifest dump {handover.workload.arguments}`")
+        require_no_schedule(handover, "replicate")
     replication.check()
     with tolerate_absent_leader(lambda why: warnings.extend(replication.guess_server(why)), only_prints=only_prints):
         warnings += replication.check_server()

@@ -142,7 +142,7 @@ def judge_settings(session: Session, data: str, params: Mapping[str, str]) -> Ac
         tables = audit_tables(session, replicated=True)
         warnings += map(Note, (*tables.risks, *tables.notes))
         if tables.tables:
-            warnings.append(Note("with such tables, the pair needs `hamgr reseed` after each crash of its primary"))
+            warnings.append(Note("with such tables, you must run the command `reseed` after each crash of the primary"))
     except pymysql.MySQLError as error:  # very many tables
         warnings.append(Note(f"its tables were not checked for InnoDB and keys: {said(error)}"))
     reason = "; ".join(each.text for each in warnings)

@@ -107,7 +107,7 @@ def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(d
     for text in (
         *("sync_binlog from 0 to 1", "binlog_format from MIXED to ROW", "server_id from 7 to 1"),
         *("replicate_ignore_db from cache to empty", "changed: max_connections", "table app.old (MyISAM)"),
-        "needs `hamgr reseed` after each crash",
+        "`reseed` after each crash",
     ):
         assert text in result.reason
     assert "innodb_flush_log_at_trx_commit" not in result.reason

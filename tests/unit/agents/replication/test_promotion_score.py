@@ -264,7 +264,7 @@ def test_data_that_are_prepared_again_in_a_new_sandbox_are_no_copy_of_hours() ->
 
 def test_nor_is_a_master_demoted_for_that(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: prepared("again"))
+    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: prepared("2027-01-01T00:00:00Z"))
     known: Any = {"kube": Mock(), "cache": SimpleNamespace(back_for_s=lambda _kind: 600.0)}
     params = {"restart_grace": "10s"}
     ctx = ActionContext("db", "n1", params, instance="db:0", interval_ms=1000, peers=(MASTER, REPLICA), **known)
