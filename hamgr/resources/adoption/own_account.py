@@ -7,7 +7,7 @@ from functools import partial
 from hamgr.clusterfile.edit import set_value
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.objects import SECRET, Obj, is_terminating, labels_of, listed_in
-from hamgr.kube.pods import address_of, is_ready
+from hamgr.kube.pods import address_of, is_ready, node_of
 from hamgr.resources.adoption.disk_pod import DROP_ACCOUNT, make_diskless_pod, run_disk_pod
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import ClusterText, Leader
@@ -83,17 +83,19 @@ def _drop_account(single: Handover, pairing: Pairing) -> None:
     try:
         if (server := next(servers, None)) is None:
             raise AdoptionError("the server does not run")
-        run_disk_pod(replace(single, timeout_s=_DROP_S), _make_client_pod(single, pairing, address_of(server)))
+        run_disk_pod(replace(single, timeout_s=_DROP_S), _make_client_pod(single, pairing, server))
     except (AdoptionError, KubeError) as error:
         single.report(f"Warning: hamgr's account was not dropped: {error}. Run this on the server: {_DROP}")
 
 
-def _make_client_pod(single: Handover, pairing: Pairing, host: str) -> Obj:
+def _make_client_pod(single: Handover, pairing: Pairing, server: Obj) -> Obj:
     """Return a pod with the server's image and without its disk. The command may not reach the pods' network."""
     port = pairing.kept.get("sql_port") or pairing.login.get("sql_port") or "3306"
     password = {"secretKeyRef": {"name": pairing.keys_name, "key": "password"}}
     client = {
-        "command": ["sh", "-c", _SCRIPT, "hamgr-clean", host, port],
+        "command": ["sh", "-c", _SCRIPT, "hamgr-clean", address_of(server), port],
         "env": [{"name": "MYSQL_PWD", "valueFrom": password}],
     }
-    return make_diskless_pod(single.workload, pairing.kept.get("container", ""), DROP_ACCOUNT, client)
+    pod = make_diskless_pod(single.workload, pairing.kept.get("container", ""), DROP_ACCOUNT, client)
+    pod["spec"]["nodeName"] = node_of(server)  # Kubernetes may still count a node that has just been lost as ready
+    return pod

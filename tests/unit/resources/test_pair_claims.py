@@ -9,6 +9,8 @@ import pytest
 from fixtures.mode_world import NAMESPACE, Killed, World
 
 from hamgr.api.requests import TargetRole
+from hamgr.cli.restore.sources import KeptVolume, tabulate_sources
+from hamgr.cli.snapshots.subject import Subject
 from hamgr.kube.claim_marks import ANNOTATION_COPY, MEMBER, STALE, read_marks
 from hamgr.kube.objects import (
     DEPLOYMENT,
@@ -23,6 +25,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.reclaim import ANNOTATION_RESTORE, is_retained
 from hamgr.kube.volumes import claims_of
+from hamgr.protect.workloads.workload import Workload
 
 
 class BindingWorld(World):
@@ -164,3 +167,18 @@ def test_keep_1_says_not_to_name_the_second_claim_and_printed_steps_still_name_i
     world = make_pair()
     assert '"claimName": "data-1"' in deepcopy(world).order("unreplicate", "--keep=1", "--dry-run")
     assert "do not name data-1 in your manifest" in world.order("unreplicate", "--keep=1")
+
+
+def test_restore_lists_the_old_disk_as_stale():
+    world = make_pair()
+    world.order("unreplicate", "--keep=1")
+    old = world.get(PV.path("pv-data"))
+    old["metadata"]["creationTimestamp"] = "2027-01-01T00:00:00Z"
+    subject = Subject(Workload(DEPLOYMENT, world.read(DEPLOYMENT, "db"), ()), "data", None, None)
+    assert "a stale disk of a former pair, which lacks later writes" in tabulate_sources(subject, [KeptVolume(old)])
+
+
+def test_hamgrs_account_is_dropped_from_the_servers_node_which_is_known_to_live():
+    world = make_pair()
+    world.order("unreplicate", "--keep=1")
+    assert world.disk_pods[-1]["spec"]["nodeName"] == "n1"
