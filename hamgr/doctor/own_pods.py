@@ -9,8 +9,9 @@ from hamgr.api.status import some_of
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import NO_PULL
-from hamgr.kube.install import CHART_LABEL, DEFAULT_RELEASE, Install, is_image_check
+from hamgr.kube.install import DEFAULT_RELEASE, Install, is_image_check
 from hamgr.kube.objects import (
+    CHART_LABEL,
     DAEMON_SET,
     DEPLOYMENT,
     EVENT,

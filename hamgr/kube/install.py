@@ -13,6 +13,7 @@ from hamgr.advice import advise_new_manifest, advise_values, choose_advice
 from hamgr.kube.errors import Invalid, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    CHART_LABEL,
     CONFIG_MAP,
     DAEMON_SET,
     DEPLOYMENT,
@@ -26,7 +27,6 @@ from hamgr.kube.objects import (
 from hamgr.nesting import load_json, load_yaml
 
 DEFAULT_NAMESPACE, DEFAULT_RELEASE = "hamgr-system", "hamgr"
-CHART_LABEL = ("app.kubernetes.io/name", "hamgr")
 _BINDING = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/hamgrd"
 _RELEASE = "meta.helm.sh/release-name"
 

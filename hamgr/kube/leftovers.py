@@ -8,9 +8,10 @@ from hamgr.kube.claim_marks import LABEL_SET, POLICY_PREFIX, read_marks
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import LABEL_PULLS_FOR
-from hamgr.kube.install import CHART_LABEL, DEFAULT_RELEASE, Install, find_owner
+from hamgr.kube.install import DEFAULT_RELEASE, Install, find_owner
 from hamgr.kube.nodes import FENCED, has_taint, ready
 from hamgr.kube.objects import (
+    CHART_LABEL,
     CONFIG_MAP,
     LABEL_CLUSTER,
     NODE,

@@ -17,6 +17,7 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
     ANNOTATION_PARKED,
+    CHART_LABEL,
     LABEL_CLUSTER,
     LABEL_INSTANCE,
     LABEL_RESOURCE,
@@ -258,13 +259,14 @@ def _endings(pod: Mapping[str, Any]) -> str:
 
 
 def _last_ending(pod: Mapping[str, Any], container: Mapping[str, Any]) -> str:
-    """Say how a container has ended. Its log is quoted only if hamgr runs the pod."""
+    """Say how a container has ended. Its log is quoted only if hamgr runs the pod, or it is the chart's."""
     current = (container.get("state") or {}).get("terminated")
     terminated = current or (container.get("lastState") or {}).get("terminated")
     if not terminated:
         return "has not run yet"
     ending, reason = f"ended with exit code {terminated.get('exitCode')}", terminated.get("reason")
-    if LABEL_CLUSTER in labels_of(pod) or reason in _NOT_STARTED:
+    is_own = LABEL_CLUSTER in labels_of(pod) or CHART_LABEL in labels_of(pod).items()
+    if is_own or reason in _NOT_STARTED:
         said = _shorten_log(str(terminated.get("message") or ""))
         return f"{ending} ({quote_output(said, pod)})" if said else ending
     if reason:
