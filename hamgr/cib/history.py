@@ -608,12 +608,7 @@ def member_lost(state: NodeState) -> NodeState:
 
 
 def member_left(state: NodeState) -> NodeState:
-    """A node that has left cleanly, after stopping everything: its transient attributes go with it."""
-    return replace(state, in_ccm=False, crmd=False, join="down", expected="down", attributes={})
-
-
-def member_fenced(state: NodeState) -> NodeState:
-    """A node that has been fenced: nothing that was recorded about it holds any more."""
+    """A node that has left cleanly or has been fenced: nothing that was recorded about it holds any more."""
     return replace(state, in_ccm=False, crmd=False, join="down", expected="down", attributes={}, resources=())
 
 

@@ -164,7 +164,7 @@ OPERATION = _table(
     Option("enabled", BOOLEAN, "true", SCHEDULER, "Whether a recurring operation runs."),
     Option("interval", DURATION, "0", SCHEDULER, "How often the operation runs; 0: not recurring. A monitor without an interval in the cluster file uses its agent's default, or 10 s."),
     Option("interval-origin", TEXT, why_not="monitors begin when their resource has been started; `start-delay` delays them"),
-    Option("on-fail", "ignore|block|demote|stop|restart|fence|standby|restart-container", "", SCHEDULER, "The response to a failure; default: fence for a stop, otherwise restart."),
+    Option("on-fail", "ignore|block|demote|stop|restart|fence|standby|migrate|restart-container", "", SCHEDULER, "The response to a failure; default: fence for a stop, otherwise restart."),
     Option("record-pending", BOOLEAN, why_not="hamgr always records an operation before it begins"),
     Option("role", "Started|Stopped|Unpromoted|Promoted|Slave|Master", "", SCHEDULER, "The role in which a recurring operation runs."),
     Option("start-delay", DURATION, "0", EXECUTOR, "How long after its start a recurring operation runs for the first time."),

@@ -340,7 +340,7 @@ class ClusterState:
 
     def set_membership(self, node: str, membership: MembershipState) -> None:
         if membership is MembershipState.OFFLINE:  # without history, everything is probed when the node returns
-            self.set_state(replace(history.member_left(self.state(node)), resources=()))
+            self.set_state(history.member_left(self.state(node)))
         self._standing[node] = membership
         self._write_node(node)
 

@@ -100,7 +100,7 @@ class FenceProgress:
 
     def _record_fenced(self, node: str, *, serves_on: bool = False) -> None:
         """Record that the whole node is fenced and runs no resources."""
-        self._cluster_state.update(node, history.member_fenced)
+        self._cluster_state.update(node, history.member_left)
         self._cluster_state.set_membership(node, MembershipState.FENCED)
         last = self._fences.last_of(node)
         self._cluster_state.settle_fence(node, "" if last is None else last.id)

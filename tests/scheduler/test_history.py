@@ -99,12 +99,10 @@ def test_clearing_one_operation_leaves_the_others() -> None:
     assert set(state.attributes) == {"fail-count-A#start_0", "last-failure-A#start_0"}
 
 
-def test_fencing_forgets_everything_and_leaving_keeps_history() -> None:
+def test_a_node_that_has_left_keeps_no_history() -> None:
     state = history.record_result(history.member_up(NodeState("n1", attributes={"x": "1"})), result("start"))
-    fenced, left = history.member_fenced(state), history.member_left(state)
-    assert (fenced.resources, fenced.attributes, fenced.expected) == ((), {}, "down")
-    assert left.resources == state.resources
-    assert left.attributes == {}
+    left = history.member_left(state)
+    assert (left.resources, left.attributes, left.expected) == ((), {}, "down")
 
 
 def test_a_node_state_survives_json() -> None:

@@ -54,7 +54,7 @@ def _kinds(table: Mapping[str, options.Option]) -> dict[str, _Kind]:
 
 
 _OPERATION = _kinds(options.OPERATION) | {
-    "on-fail": _one_of(options.OPERATION["on-fail"].kind + "|migrate|nothing", any_case=True)
+    "on-fail": _one_of(options.OPERATION["on-fail"].kind + "|nothing", any_case=True)
 }
 _PAIRS = {
     "cluster_property_set": _kinds(options.CLUSTER) | {"have-watchdog": _BOOLEAN},

@@ -35,11 +35,12 @@ def imported_alert(ledger: Ledger, alert: model.Alert) -> Raw:
 
 
 def _add_sets(ledger: Ledger, raw: Raw, params: Iterable[model.NvSet], meta: Iterable[model.NvSet], owner: str) -> None:
-    def keep(name: str, _value: str) -> bool:
-        if not PARAMETER.match(name):
-            why = "a program's parameters are lower-case letters, digits and _, as they become its environment"
-            ledger.notes.append(f"{owner}: parameter {name}: not imported; {why}")
-        return PARAMETER.match(name) is not None
+    def take(name: str, value: str) -> str | None:
+        if PARAMETER.match(name):
+            return value
+        why = "a program's parameters are lower-case letters, digits and _, as they become its environment"
+        ledger.notes.append(f"{owner}: parameter {name}: not imported; {why}")
+        return None
 
-    add(raw, "params", plain_sets(params, keep))
+    add(raw, "params", plain_sets(params, take))
     add(raw, "meta", ledger.known(meta, ALERT_META, "meta-attribute", owner))

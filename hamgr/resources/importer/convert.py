@@ -15,11 +15,11 @@ from hamgr.clusterfile.values import DNS_NAME
 from hamgr.resources.importer.alerts import imported_alert
 from hamgr.resources.importer.constraints import imported_constraint, named_resources
 from hamgr.resources.importer.fencing import imported_fencing
-from hamgr.resources.importer.ledger import Ledger, Raw, add, plain_sets
+from hamgr.resources.importer.ledger import UNSET, Ledger, Raw, add, plain_sets
 from hamgr.resources.importer.resources import imported_resource
+from hamgr.resources.importer.spelling import PACEMAKER_META
 
 _PACEMAKER_OPTIONS = {"cluster-recheck-interval": "15min"}
-_PACEMAKER_META = {"resource-stickiness": "0", "migration-threshold": "INFINITY", "failure-timeout": "0"}
 _FLAGS = ("standby", "maintenance")
 
 
@@ -69,7 +69,7 @@ def _node(ledger: Ledger, node: model.Node) -> Raw:
             for key, value in one.pairs:
                 if key == flag:
                     raw[flag] = booleans.text(booleans.is_true(value))
-    attributes = plain_sets(node.attributes, lambda key, _: key not in _FLAGS)
+    attributes = plain_sets(node.attributes, lambda key, value: None if key in _FLAGS else value)
     utilization = plain_sets(node.utilization)
     return {
         **raw,
@@ -98,13 +98,13 @@ def _add_pacemaker_defaults(cib: model.Cib) -> model.Cib:
     return replace(
         cib,
         options=_with_fallbacks(cib.options, _PACEMAKER_OPTIONS | Behavior(cib.decide_as).option_defaults),
-        rsc_defaults=_with_fallbacks(cib.rsc_defaults, _PACEMAKER_META),
+        rsc_defaults=_with_fallbacks(cib.rsc_defaults, PACEMAKER_META),
         resources=tuple(_complete_clone(cib, rsc) if isinstance(rsc, model.Clone) else rsc for rsc in cib.resources),
     )
 
 
 def _complete_clone(cib: model.Cib, clone: model.Clone) -> model.Clone:
-    given = dict(pair for one in (*cib.rsc_defaults, *clone.meta) for pair in one.pairs)
+    given = dict(pair for one in (*cib.rsc_defaults, *clone.meta) for pair in one.pairs if pair[1] != UNSET)
     implied = {"resource-stickiness": "1"}
     if Behavior(cib.decide_as).node_max_implies_unique and scores.parse(given.get("clone-node-max")) > 1:
         implied["globally-unique"] = "true"
@@ -113,7 +113,7 @@ def _complete_clone(cib: model.Cib, clone: model.Clone) -> model.Clone:
 
 def _with_fallbacks(sets: tuple[model.NvSet, ...], values: dict[str, str]) -> tuple[model.NvSet, ...]:
     """Return the sets plus values that apply only where none of the sets gives one."""
-    always = {name for one in sets if one.rule is None for name, _ in one.pairs}
+    always = {name for one in sets if one.rule is None for name, value in one.pairs if value != UNSET}
     missing = tuple(pair for pair in values.items() if pair[0] not in always)
     if len(sets) == 1 and sets[0].rule is None:
         return (replace(sets[0], pairs=sets[0].pairs + missing),)

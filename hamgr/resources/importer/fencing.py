@@ -79,7 +79,7 @@ def _device(ledger: Ledger, device: model.Primitive) -> Raw:
     refused = {name: why for name, value in pairs.items() if (why := why_refused(name, value))}
     ledger.notes += [f"fence device {device.id}: not all of it is imported; {why}" for why in refused.values()]
     special |= refused.keys()
-    add(raw, "params", plain_sets(device.params, lambda name, _: name not in special))
+    add(raw, "params", plain_sets(device.params, lambda name, value: None if name in special else value))
     add(raw, "nodes", hosts)
     add(raw, "meta", ledger.known(device.meta, PRIMITIVE_META, "meta-attribute", f"device {device.id}"))
     add(raw, "operations", imported_operations(ledger, device))

@@ -7,8 +7,10 @@ from hamgr.cib import model, scores
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.options import Kind, why_unused
 from hamgr.clusterfile.rules import render_rule
+from hamgr.resources.importer.spelling import respell
 
 Raw = dict[str, Any]  # a part of a cluster file, as YAML has it
+UNSET = "#default"  # Pacemaker skips a pair with this value
 
 # Facts that Pacemaker's daemons write among the options; nobody has configured them.
 _FACTS = frozenset({"dc-version", "cluster-infrastructure", "have-watchdog", "last-lrm-refresh"})
@@ -34,31 +36,37 @@ class Ledger:
 
     def known(self, sets: Iterable[model.NvSet], table: Mapping[str, Kind], what: str, owner: str) -> list[Raw]:
         """The sets with the values that hamgr knows and can use; a note on each of the others."""
+        return plain_sets(sets, lambda name, value: self.take(name, value, table, what, owner))
 
-        return plain_sets(sets, lambda name, value: self.keeps(name, value, table, what, owner))
-
-    def keeps(self, name: str, value: str, table: Mapping[str, Kind], what: str, owner: str) -> bool:
-        """Whether a value comes along; there is a note on one that does not."""
+    def take(self, name: str, value: str, table: Mapping[str, Kind], what: str, owner: str) -> str | None:
+        """Return the value as a cluster file writes it. If it cannot have it, add a note and return None."""
         if name in _FACTS:
-            return False
+            return None
         if name not in table:
             trouble = "hamgr has none of that name"
         elif not (trouble := why_unused(name)):
-            try:
-                table[name].check(value)
-            except ValueError as error:
-                trouble = str(error)
-        if trouble:
-            self.notes.append(f"{f'{owner}: ' if owner else ''}{what} {name}: not imported; {trouble}")
-        return not trouble
+            for spelling in (value, respell(name, value)):
+                try:
+                    table[name].check(spelling)
+                except ValueError as error:
+                    trouble = trouble or str(error)
+                else:
+                    return spelling
+        self.notes.append(f"{f'{owner}: ' if owner else ''}{what} {name}: not imported; {trouble}")
+        return None
 
 
-def plain_sets(sets: Iterable[model.NvSet], keep: Callable[[str, str], bool] = lambda name, value: True) -> list[Raw]:
-    """Sets of names and values as a cluster file has them, with the values to keep."""
+def plain_sets(
+    sets: Iterable[model.NvSet], take: Callable[[str, str], str | None] = lambda name, value: value
+) -> list[Raw]:
+    """Sets of names and values as a cluster file has them. take: returns the value to write, or None."""
     found = []
     for one in sets:
-        first = dict(reversed(one.pairs))  # of duplicate names, Pacemaker uses the first
-        values = {name: value for name, value in one.pairs if value == first[name] and keep(name, value)}
+        given: dict[str, str] = {}
+        for name, value in one.pairs:
+            if value != UNSET:
+                given.setdefault(name, value)  # of duplicate names, Pacemaker uses the first
+        values = {name: taken for name, value in given.items() if (taken := take(name, value)) is not None}
         if values:
             rule = {"rule": render_rule(one.rule)} if one.rule else {}
             score = {"score": scores.text(one.score)} if one.score else {}

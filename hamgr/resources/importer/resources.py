@@ -7,6 +7,7 @@ from hamgr.cib.local_agents import is_local
 from hamgr.clusterfile.agents import able, name_of, why_not_run
 from hamgr.clusterfile.options import CLONE_META, GROUP_META, OPERATION_META, PRIMITIVE_META
 from hamgr.resources.importer.ledger import Ledger, Raw, add, plain_sets
+from hamgr.resources.importer.spelling import spell_duration
 
 _IDENTITY = frozenset({"id", "name", "interval", "description"})  # of an operation: what is no property of it
 
@@ -52,10 +53,12 @@ def imported_operations(ledger: Ledger, primitive: model.Primitive) -> Raw:
                 f"resource {primitive.id}: operation {op.id or op.name!r}: not imported; it has no name"
             )
             continue
-        raw: Raw = {"interval": _duration_text(op.interval_ms)} if op.interval_ms else {}
+        raw: Raw = {"interval": spell_duration(op.interval_ms)} if op.interval_ms else {}
         owner = f"resource {primitive.id}: operation {op.name}"
         written = ((name, _present_role(value)) for name, value in op.attributes.items() if name not in _IDENTITY)
-        raw.update({n: text for n, text in written if ledger.keeps(n, text, OPERATION_META, "property", owner)})
+        for name, value in written:
+            if (taken := ledger.take(name, value, OPERATION_META, "property", owner)) is not None:
+                raw[name] = taken
         add(raw, "params", plain_sets(op.params))
         add(raw, "meta", ledger.known(op.meta, OPERATION_META, "property", owner))
         found.setdefault(op.name, []).append(raw)
@@ -140,11 +143,3 @@ def _bundle(ledger: Ledger, bundle: model.Bundle) -> Raw:
 
 def _present_role(text: str) -> str:
     return {"Master": "Promoted", "Slave": "Unpromoted"}.get(text, text)
-
-
-def _duration_text(milliseconds: int) -> str:
-    """A duration in the largest unit that says it exactly."""
-    for size, unit in ((3_600_000, "h"), (60_000, "min"), (1000, "s")):
-        if milliseconds and milliseconds % size == 0:
-            return f"{milliseconds // size}{unit}"
-    return f"{milliseconds}ms"

@@ -84,7 +84,7 @@ def find_stranded(cib: Cib, configuration: Cib, node: str, now: int) -> dict[str
 
 
 def _fence_node(cib: Cib, node: str) -> Cib:
-    states = tuple(history.member_fenced(state) if state.name == node else state for state in cib.node_states)
+    states = tuple(history.member_left(state) if state.name == node else state for state in cib.node_states)
     return replace(cib, node_states=states)
 
 

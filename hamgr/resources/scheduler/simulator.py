@@ -139,7 +139,7 @@ class _Run:
             return True
         if action.kind == "crm":
             if action.task == "stonith" and action.fence != "on":
-                self.states[action.node] = history.member_fenced(self.state(action.node))
+                self.states[action.node] = history.member_left(self.state(action.node))
             return True
         return self._operation(action)
 

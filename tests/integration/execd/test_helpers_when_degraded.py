@@ -48,7 +48,7 @@ SITUATIONS = {
 }
 EVENTS = {
     "lost": history.member_lost,
-    "fenced": history.member_fenced,
+    "fenced": history.member_left,
     "standby": lambda state: replace(state, attributes={"standby": "on"}),
 }
 

@@ -110,7 +110,7 @@ def test_a_failure_that_its_own_monitor_has_taken_back_does_not_return_with_the_
 def test_a_fenced_node_is_remembered_as_down_with_nothing_on_it() -> None:
     state = history.member_lost(record(history.member_up(N1), executed("start", rc=1)))
     assert (state.in_ccm, state.crmd, state.expected) == (False, False, "member")
-    down = history.member_fenced(state)
+    down = history.member_left(state)
     assert (down.join, down.expected, down.resources, down.attributes) == ("down", "down", (), {})
 
 

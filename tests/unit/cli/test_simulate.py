@@ -122,6 +122,17 @@ def test_what_if_a_node_failed(cib_file: str, capsys: pytest.CaptureFixture[str]
     assert "* OFFLINE: [ n1 ]" in shown
 
 
+def test_a_node_that_has_left_cleanly_is_not_fenced(cib_file: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]):
+    fenced = tmp_path / "fenced.xml"
+    fenced.write_text(Path(cib_file).read_text().replace('name="stonith-enabled" value="false"', 'name="x" value="y"'))
+    assert main([str(fenced), "--node-fail", "n1"]) == 0
+    assert "UNCLEAN" in capsys.readouterr().out
+    assert main([str(fenced), "--node-down", "n1"]) == 0
+    shown = capsys.readouterr().out
+    assert "* OFFLINE: [ n1 ]" in words(shown)
+    assert "UNCLEAN" not in shown
+
+
 def test_what_if_an_operation_failed(cib_file: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([cib_file, "--op-fail", "A_start_0@n1=1"]) == 0
     shown = capsys.readouterr().out

@@ -105,7 +105,7 @@ def test_a_fenced_nodes_history_is_deleted(etcd: ModelEtcd, cluster_state: Clust
         cluster_state.update("n1", lambda state, r=resource: history.record_result(state, executed(r)))  # type: ignore[misc]
     cluster_state.flush()
     assert {"state/history/n1/db", "state/history/n1/disk"} <= etcd.values.keys()
-    cluster_state.update("n1", history.member_fenced)
+    cluster_state.update("n1", history.member_left)
     cluster_state.flush()
     assert not {key for key in etcd.values if key.startswith("state/history/")}
 
@@ -207,7 +207,7 @@ def test_a_leader_that_dies_while_it_writes_leaves_what_the_next_one_can_use(
     cluster_state.flush()
     assert "state/meta" in written[0]
     written.clear()
-    cluster_state.update("n1", history.member_fenced)
+    cluster_state.update("n1", history.member_left)
     cluster_state.set_membership("n1", MembershipState.FENCED)
     cluster_state.flush()
     assert ["state/nodes/n1" in batch for batch in written] == [False, True]

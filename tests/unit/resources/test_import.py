@@ -286,3 +286,53 @@ def test_an_alert_comes_along_with_whom_it_tells_and_what(cib_file: Path) -> Non
         "params": {"email_sender": "ha@example.com"},
         "meta": {"timeout": "15s"},
     }
+
+
+def import_setting(tmp_path, name, value):
+    """Import the pair as a resource's meta-attribute and as an operation's property, and return the file's text."""
+    pair = f'<meta_attributes id="m"><nvpair id="p" name="{name}" value="{value}"/></meta_attributes>'
+    is_of_operation = name in ("on-fail", "role", "timeout")
+    inside = f'<operations><op id="o" name="monitor" interval="10s" {name}="{value}"/></operations>'
+    path = tmp_path / "cib.xml"
+    path.write_text(
+        '<cib><configuration><crm_config/><nodes><node id="1" uname="a"/></nodes><resources>'
+        f'<primitive id="db" class="ocf" provider="hamgr" type="dummy">{inside if is_of_operation else pair}'
+        "</primitive></resources><constraints/></configuration><status/></cib>"
+    )
+    cluster_file, notes = translate(path, "shop")
+    (db,) = [each for each in cluster_file.to_cib().resources if each.id == "db"]
+    (monitor,) = [op.attributes for op in db.ops if op.interval_ms] or [{}]
+    values = monitor if is_of_operation else {name: value for one in db.meta for name, value in one.pairs}
+    return values.get(name), [note for note in notes if "not imported" in note]
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "imported"),
+    [
+        ("target-role", "stopped", "Stopped"),
+        ("target-role", "MASTER", "Master"),
+        ("target-role", "default", "Started"),
+        ("multiple-active", "Block", "block"),
+        ("requires", "Nothing", "nothing"),
+        ("is-managed", "default", "true"),
+        ("migration-threshold", "default", "INFINITY"),
+        ("resource-stickiness", " 50 ", "50"),
+        ("resource-stickiness", "RED", "-INFINITY"),
+        ("failure-timeout", "2.5min", "2min"),
+        ("failure-timeout", "90 secondes", "90s"),
+        ("priority", "#default", None),
+        ("on-fail", "Standby", "standby"),
+        ("on-fail", "nothing", "ignore"),
+        ("on-fail", "migrate", "migrate"),
+        ("role", "promoted", "Promoted"),
+        ("timeout", "120", "120"),
+    ],
+)
+def test_a_value_that_pacemaker_accepts_is_imported(tmp_path, name, written, imported):
+    assert import_setting(tmp_path, name, written) == (imported, [])
+
+
+def test_a_value_that_pacemaker_cannot_read_either_gets_a_note(tmp_path):
+    value, (note,) = import_setting(tmp_path, "target-role", "stoped")
+    assert value is None
+    assert "'stoped' is not allowed here" in note
