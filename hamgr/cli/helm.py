@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -12,8 +13,9 @@ import hamgr
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
 from hamgr.kube.connection import KubeConfig
-from hamgr.kube.install import Install
+from hamgr.kube.install import Install, list_manifests
 from hamgr.kube.objects import Obj
+from hamgr.masking import hide_url_tokens
 from hamgr.nesting import load_json, load_yaml_documents
 
 _PACKAGE = Path(hamgr.__file__).parent
@@ -32,6 +34,10 @@ def find_chart() -> Path:
 def require_helm() -> None:
     if shutil.which("helm") is None:
         raise CommandError("cannot find `helm` on the PATH: install Helm 3.14 or later", Exit.UNAVAILABLE)
+
+
+def parse_manifests(manifests: Iterable[str]) -> list[Obj]:
+    return [obj for text in manifests for obj in load_yaml_documents(text) if obj]
 
 
 class Rendered(NamedTuple):
@@ -53,10 +59,10 @@ class Release:
         """Return what `apply` would create and print. Raises CommandError."""
         done = self._run("--dry-run=server", "--output=json", capture_output=True)
         if done.returncode:
-            raise CommandError(f"Helm refuses the install: {done.stderr.strip().removeprefix('Error: ')}")
+            reason = hide_url_tokens(done.stderr.strip().removeprefix("Error: "))
+            raise CommandError(f"Helm refuses the install: {reason}")
         release = load_json(done.stdout)
-        manifests = (release["manifest"], *(hook["manifest"] for hook in release.get("hooks") or ()))
-        objects = [obj for text in manifests for obj in load_yaml_documents(text) if obj]
+        objects = parse_manifests(list_manifests(release))
         notes = (release.get("info") or {}).get("notes") or ""
         return Rendered(objects, re.findall(r"(?m)^WARNING: .*(?:\n(?!WARNING: ).+)*", notes))
 

@@ -1,6 +1,7 @@
 """`hamgr install`: installs or upgrades the chart from a values file, which it writes the first time."""
 
 import os
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
@@ -14,13 +15,13 @@ from hamgr.api.exits import Exit
 from hamgr.cli.absence import find_pod_problems, open_preview
 from hamgr.cli.connection import Target, find_own_namespace, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.helm import Release, require_helm
+from hamgr.cli.helm import Release, parse_manifests, require_helm
 from hamgr.cli.helm_values import render_values
 from hamgr.cli.kubectl_words import given_namespace
 from hamgr.cli.kubernetes import open_as_user, translate_errors
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.param_types import Span
-from hamgr.cli.render.grants import list_grants
+from hamgr.cli.render.grants import list_grant_changes, list_grants
 from hamgr.cli.screen import fitted
 from hamgr.cli.values_file import (
     list_differences,
@@ -28,6 +29,7 @@ from hamgr.cli.values_file import (
     read_image,
     require_own_values,
     set_image,
+    set_webhook,
     split_image,
 )
 from hamgr.cluster.profile_choice import ETCD
@@ -36,10 +38,11 @@ from hamgr.files import read_text_file
 from hamgr.kube.connection import KubeConfig, pin_context
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.install import DEFAULT_RELEASE, Install, find_install, is_image_check, read_given_values
+from hamgr.kube.install import DEFAULT_RELEASE, Install, InstalledRelease, find_install, is_image_check, read_release
 from hamgr.kube.objects import JOB, Obj, name_of, namespace_of
 
 _HEADER = "# hamgr's Helm values. After a change, apply them with `kubectl hamgr install`.\n"
+_WEBHOOK = re.compile(r"[a-zA-Z][\w+.-]*://\S+|secret/\S+")
 _UNCHANGED = "The upgrade has stopped at the check of the new image, so hamgr's pods and settings are unchanged."
 _UNFINISHED = (
     "Warning: the upgrade is unfinished, and may have stopped some of hamgr's pods. Your databases keep running, but "
@@ -54,8 +57,15 @@ def _parse_image(_ctx: click.Context, _option: click.Parameter, reference: str |
         raise click.BadParameter(str(error)) from None
 
 
+def _check_webhook(_ctx: click.Context, _option: click.Parameter, url: str | None) -> str | None:
+    if url is not None and not (_WEBHOOK.fullmatch(url) and url.isprintable()):
+        raise click.BadParameter("write a URL such as https://HOST/PATH, or secret/NAME for a Secret that holds it")
+    return url
+
+
 @click.command()
 @click.option("--image", metavar="REGISTRY/hamgr:TAG", callback=_parse_image, help="The image that you have built.")
+@click.option("--webhook", metavar="URL", callback=_check_webhook, help="Send alerts to this webhook, as of a chat.")
 @click.option(
     "-f",
     "--values",
@@ -70,24 +80,34 @@ def _parse_image(_ctx: click.Context, _option: click.Parameter, reference: str |
 @click.option("-y", "--yes", is_flag=True, help="Do not ask.")
 @click.pass_context
 def install(
-    ctx: click.Context, /, *, image: dict[str, str], path: Path, timeout: float, dry_run: bool, yes: bool
+    ctx: click.Context,
+    /,
+    *,
+    image: dict[str, str],
+    webhook: str | None,
+    path: Path,
+    timeout: float,
+    dry_run: bool,
+    yes: bool,
 ) -> int:
     """Install or upgrade hamgr with Helm. It shows the rights that it grants, and asks first.
 
-    Without a values file, it writes one with the doctor's values, or with those of the installed release. --image is
-    written into that file too. To change a value, edit the file and repeat the command.
+    Without a values file, it writes one with the doctor's values, or with those of the installed release. --image and
+    --webhook are written into that file too. To change a value, edit the file and repeat the command.
     """
     require_helm()
     where, on_disk = target(ctx), _read_if_present(path)
     with translate_errors():
         where = replace(where, kubernetes=pin_context(where.kubernetes or KubeConfig()))
     with open_as_user(where) as kube:
-        place, installed = _find_release(kube, where)
+        place, before = _find_release(kube, where)
+        installed = None if before is None else before.given
         text = _suggest_file(kube, where, installed) if on_disk is None else on_disk
         config, server = kube.config, kube.server
     if on_disk is not None and parse_values(text, path) != installed:
         require_own_values(parse_values(text, path), path, installed)
     text = set_image(text, image, path) if image else text
+    text = set_webhook(text, webhook, path) if webhook else text
     values = parse_values(text, path)
     if not read_image(values).get("repository"):
         raise click.UsageError(f"--image is needed, because {path} names no image", ctx)
@@ -98,9 +118,12 @@ def install(
 
     release = Release(config, place, text)
     rendered = release.render()
-    click.echo(fitted("\n".join(list_grants(rendered.objects, place.namespace))))
-    if installed is not None:
-        _show_differences(installed, values)
+    if before is None:
+        click.echo(fitted(*list_grants(rendered.objects, place.namespace)))
+    else:
+        changes = list_grant_changes(parse_manifests(before.manifests), rendered.objects, place.namespace)
+        click.echo(fitted(*changes) or "The rights stay as they are.")
+        _show_differences(before.given, values)
     for warning in rendered.warnings:
         click.echo(fitted(warning), err=True)
     if dry_run:
@@ -112,7 +135,7 @@ def install(
     with open_as_user(where) as kube:  # a new kubeconfig may have a context of the same name
         if kube.server != server:
             raise CommandError(f"context {config.context} now leads to {kube.server}: repeat the command")
-        if _find_release(kube, where) != (place, installed):
+        if _find_release(kube, where) != (place, before):
             raise CommandError("the installed release has changed since it was shown: repeat the command")
     if text != on_disk:
         _write(path, text)
@@ -136,8 +159,8 @@ def _has_stopped_at_check(where: Target, rendered: Iterable[Obj]) -> bool:
     return False
 
 
-def _find_release(kube: Kube, where: Target) -> tuple[Install, Obj | None]:
-    """Return where to install, and the values that a release there was given."""
+def _find_release(kube: Kube, where: Target) -> tuple[Install, InstalledRelease | None]:
+    """Return where to install, and the release that is there."""
     namespace, found = find_own_namespace(where), find_install(kube)
     if given_namespace() not in ("", namespace):
         raise CommandError("-n names a workload's namespace: choose hamgr's own with --hamgr-namespace", Exit.USAGE)
@@ -151,7 +174,7 @@ def _find_release(kube: Kube, where: Target) -> tuple[Install, Obj | None]:
     if found.namespace != namespace:
         raise CommandError(f"hamgr is already installed in namespace {found.namespace}, and a cluster takes only one")
     with suppress(NotFound):  # its namespace was deleted
-        return found, read_given_values(kube, found)
+        return found, read_release(kube, found)
     return found, None
 
 

@@ -1,8 +1,9 @@
-"""The values file of an install: recognizes it, sets its image, and compares it with a release."""
+"""The values file of an install: recognizes it, sets its image and webhook, and compares it with a release."""
 
 import json
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from hamgr.secret_forms import MASK
 
 _OWN_KEYS = {"profile", "protectOnly", "protectAllNamespaces", "resetConnections", "fencing"}
 """Most charts have keys such as `image`, `resources` and `namespaces`, so those do not tell whose file it is."""
+_CHAT = "chat"
 _IMAGE = re.compile(r"(?P<repository>[a-zA-Z0-9][\w.:/\[\]-]*?)(:(?P<tag>\w[\w.-]*))?(?P<digest>@sha256:[0-9a-f]{64})?")
 
 
@@ -108,6 +110,32 @@ def _set_image_key(text: str, key: str, value: str) -> str:
     first = image.value[0][0].start_mark
     separator = ", " if image.flow_style else "\n" + " " * first.column
     return f"{text[: first.index]}{key}: {value}{separator}{text[first.index :]}"
+
+
+def set_webhook(text: str, url: str, path: Path) -> str:
+    """Return the text with this URL in the alert `chat`, and otherwise as it was. Raises CommandError."""
+    values = parse_values(text, path)
+    alerts = values.get("alerts") or []
+    entries = [each if isinstance(each, dict) else {} for each in alerts] if isinstance(alerts, list) else [{}]
+    if any(each.get("webhook") == url for each in entries):
+        return text
+    node, literal = _find_child(compose_yaml(text), "alerts"), json.dumps(url, ensure_ascii=False)
+    wanted = [{"id": _CHAT, "webhook": url}]
+    first = f"[{{id: {_CHAT}, webhook: {literal}}}]"
+    if node is None:
+        document, closing = split_closing_marker(text)
+        text = f"{document.rstrip()}\nalerts: {first}\n{closing}"
+    elif not entries:
+        text = _replace_node(text, node, first)
+    else:
+        for index, entry in enumerate(entries):
+            if entry.get("id") == _CHAT and (old := _find_child(node.value[index], "webhook")) is not None:
+                text = _replace_node(text, old, literal)
+                wanted = [each | {"webhook": url} if each is entry else each for each in entries]
+    with suppress(yaml.YAMLError):  # as with an anchor on the replaced value
+        if load_yaml(text) == values | {"alerts": wanted}:
+            return text
+    raise CommandError(f"{path} has other alerts: add the webhook there, and leave out --webhook", Exit.CONFIG)
 
 
 def _find_child(mapping: Any, name: str) -> Any:

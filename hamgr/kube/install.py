@@ -86,16 +86,25 @@ def read_cluster_name(kube: Kube, install: Install) -> str:
 
 def read_values(kube: Kube, install: Install) -> Obj:
     """Return the top-level values of the installed release. Raises KubeError."""
-    defaults, given = _read_release(kube, install)
-    return defaults | given
+    release = read_release(kube, install)
+    return release.defaults | release.given
 
 
-def read_given_values(kube: Kube, install: Install) -> Obj:
-    """Return the values that the release was given, without the chart's defaults. Raises KubeError."""
-    return _read_release(kube, install)[1]
+class InstalledRelease(NamedTuple):
+    """Helm's record. given: the values without the chart's defaults. manifests: with those of hooks."""
+
+    defaults: Obj
+    given: Obj
+    manifests: list[str]
 
 
-def _read_release(kube: Kube, install: Install) -> tuple[Obj, Obj]:
+def list_manifests(release: Obj) -> list[str]:
+    """release: as Helm stores and prints it."""
+    return [release.get("manifest") or "", *(hook["manifest"] for hook in release.get("hooks") or ())]
+
+
+def read_release(kube: Kube, install: Install) -> InstalledRelease:
+    """Raises KubeError."""
     selector = f"owner=helm,name={install.release},status!=superseded"
     records = kube.list(SECRET.collection(install.namespace), label_selector=selector).items if install.release else []
     if not records:
@@ -105,7 +114,8 @@ def _read_release(kube: Kube, install: Install) -> tuple[Obj, Obj]:
             records, key=lambda each: (labels_of(each)["status"] == "deployed", int(labels_of(each)["version"]))
         )
         release = load_json(gzip.decompress(base64.b64decode(base64.b64decode(record["data"]["release"]))))
-        return dict(release["chart"]["values"]), dict(release.get("config") or {})
+        defaults, given = dict(release["chart"]["values"]), dict(release.get("config") or {})
+        return InstalledRelease(defaults, given, list_manifests(release))
     except ValueError, KeyError, TypeError, OSError, EOFError, zlib.error:
         raise Invalid(0, "Damaged", f"Helm's record of release {install.release} cannot be read") from None
 

@@ -1,6 +1,6 @@
 """The README and the guide work as written, on two nodes with one CSI attacher and a database outside `default`.
 
-The tests are the steps of one story on one cluster. It first follows only the README, from the install to the
+The tests are the steps of one story on one cluster. It first follows the README's commands, from the install to the
 uninstall. Then it installs hamgr again for the guide's other commands. `make tutorial` writes their output into the
 manual. tests/integration/test_image_builds.py covers the step that builds the image.
 """
@@ -143,29 +143,28 @@ def marks_before(cluster):
 
 
 def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, reader, marks_before):
-    assert reader.run(README, "hamgr doctor\n", exit_code=105).startswith(f"{DATABASE} could fail over.")
+    assert reader.run(INSTALL, "hamgr doctor\n", exit_code=105).startswith(f"{DATABASE} could fail over.")
     assert cluster.read_marks() == marks_before
 
 
 def test_the_install_names_a_mistyped_image_and_the_same_command_installs_the_corrected_one(cluster, reader):
     mistyped = {"--image REGISTRY/hamgr": f"--timeout 20s --image {cluster.mistyped_image}"}
-    failure = reader.run(README, "install --image", exit_code=1, changes=mistyped)
-    diagnosis = reader.run(README, "hamgr doctor\n", exit_code=69, is_sample=False)
+    failure = reader.run(INSTALL, "install --image", exit_code=1, changes=mistyped)
+    diagnosis = reader.run(INSTALL, "hamgr doctor\n", exit_code=69, is_sample=False)
     for text in (failure, diagnosis):
         assert f"cannot pull the image {cluster.mistyped_image}:first" in " ".join(text.split())
     expected = {"profile": "light", "namespaces": ["shop"], "replaceAttacher": True, "resetConnections": True}
     values = yaml.safe_load(reader.values.read_text())
     assert {name: values[name] for name in expected} == expected
     assert values["attacherLease"] in cluster.kubectl("get", "leases", "--namespace=kube-system").split()
-    assert "STATUS: deployed" in reader.run(README, "install --image")
+    assert "STATUS: deployed" in reader.run(INSTALL, "install --image")
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:first"}
 
 
 def test_the_printed_values_suffice_to_protect_both_workloads_and_send_a_message(cluster, reader, messages):
     before = {uid_of(pod) for pod in cluster.pods("app")}
-    assert f"{DATABASE} is protected" in reader.run(README, "protect deployment/mariadb")
+    assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb")
     assert f"{APPLICATION} is protected" in reader.run(README, "protect deployment/web")
-    assert "alerts: (the default) ->" in reader.run(README, "WEBHOOK_URL")
     cluster.await_whole(2)
     shown = reader.run(README, "alert test")
     assert all(re.search(rf"{name} +1/1 +n\d +yes", shown) for name in (DATABASE, APPLICATION))
@@ -295,7 +294,8 @@ def test_an_upgrade_replaces_the_daemons_and_keeps_the_database_running(cluster,
     assert "CLUSTER OK" in reader.run_prose(INSTALL, "status -s")
     reader.run(UPGRADE, "helm get values")
     assert 'image.tag: "first" -> "second"' in reader.run(INSTALL, "install --image", changes={"TAG": "second"})
-    assert "those already installed" in reader.run_prose(INSTALL, "hamgr install")
+    unchanged = reader.run_prose(INSTALL, "hamgr install")
+    assert unchanged.startswith("The rights stay as they are.\nThe values are those already installed.")
     cluster.await_whole(1)
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:second"}
     assert reader.run_prose(INSTALL, "hamgr version").count(__version__) == 3

@@ -15,7 +15,7 @@ from fixtures.light_store import HOME, light_stores
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl import main
 from hamgr.cli.render.grants import list_grants
-from hamgr.cli.values_file import list_differences, set_image, split_image
+from hamgr.cli.values_file import list_differences, set_image, set_webhook, split_image
 from hamgr.kube import install
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import JOB, SECRET
@@ -50,10 +50,12 @@ class Desk:
         calls = map(json.loads, log.read_text().splitlines() if log.exists() else ())
         return [call for call in calls if "--dry-run=server" not in call["arguments"]]
 
-    def add_release(self, values, name="guard"):
+    def add_release(self, values, name="guard", manifest=""):
         for module in ("kubectl", "install"):
             self._monkeypatch.setattr(f"hamgr.cli.{module}.find_install", lambda _kube: install.Install(HOME, name))
-        record = gzip.compress(json.dumps({"chart": {"values": {"replicas": 0}}, "config": values}).encode())
+        record = gzip.compress(
+            json.dumps({"chart": {"values": {"replicas": 0}}, "config": values, "manifest": manifest}).encode()
+        )
         labels = {"owner": "helm", "name": "guard", "status": "deployed", "version": "1"}
         data = {"release": base64.b64encode(base64.b64encode(record)).decode()}
         self.stores.kube.post(SECRET.collection(HOME), {"metadata": {"name": "v1", "labels": labels}, "data": data})
@@ -318,4 +320,58 @@ def test_the_grants_are_those_of_bound_roles_and_of_pods_with_host_access():
         "  in namespace shop, billing: delete/read pods; read secrets",
         "  in namespace ha: use ClusterRole admin",
         "The pods of DaemonSet resetter get the host's network, the user root.",
+    ]
+
+
+def test_one_run_installs_with_a_webhook_and_shows_no_token(desk):
+    code, shown = desk.run("--image", IMAGE, "--webhook", ALERTS[0]["webhook"], "--yes")
+    (call,) = desk.list_installs()
+    assert (code, "t0ken" in shown) == (0, False)
+    assert yaml.safe_load(call["values"])["alerts"] == ALERTS
+    assert call["values"] == desk.file.read_text()
+
+
+@pytest.mark.parametrize("url", ["chat.example/t0ken", "https://chat.example/t0ken\nprofile: etcd", "", "https://"])
+def test_a_webhook_that_is_no_url_is_refused_without_its_text(desk, url):
+    code, shown = desk.run("--image", IMAGE, "--webhook", url, "--yes")
+    assert (code, "t0ken" in shown, desk.file.exists()) == (64, False, False)
+
+
+@pytest.mark.parametrize(
+    "alerts",
+    [
+        "",
+        "alerts:\n",
+        "alerts: []\n",
+        "alerts: [{id: chat, webhook: https://old.example}]\n",
+        "alerts:\n  - id: chat\n    webhook: 'https://old.example'\n",
+    ],
+)
+def test_the_webhook_is_written_as_text_and_the_rest_of_the_file_stays(alerts):
+    url = 'https://chat.example/hook?a="1"&b={{.x}}#c\\'
+    text = set_webhook(f"# mine\n{alerts}profile: light  # small\n", url, Path("values.yaml"))
+    assert yaml.safe_load(text) == {"profile": "light", "alerts": [{"id": "chat", "webhook": url}]}
+    assert ("# mine" in text, "# small" in text) == (True, True)
+    assert set_webhook(text, url, Path("values.yaml")) == text
+
+
+@pytest.mark.parametrize("alerts", ["[{id: pager, webhook: https://pager.example}]", "[text]", "text"])
+def test_a_webhook_replaces_no_other_alert(alerts):
+    with pytest.raises(CommandError, match="add the webhook there"):
+        set_webhook(f"profile: light\nalerts: {alerts}\n", "https://chat.example", Path("values.yaml"))
+
+
+def test_an_upgrade_with_the_same_rights_lists_none(desk):
+    desk.add_release({"profile": "light", "image": IMAGE_VALUES}, manifest=MANIFESTS.read_text())
+    assert desk.run("--dry-run") == (0, "The rights stay as they are.\nThe values are those already installed.\n")
+
+
+def test_an_upgrade_shows_only_the_rights_that_change(desk):
+    earlier = MANIFESTS.read_text().replace("nodes/stats", "nodes/metrics")
+    desk.add_release({"profile": "light", "image": IMAGE_VALUES}, manifest=earlier)
+    assert desk.run("--dry-run")[1].splitlines()[:-1] == [
+        "The ServiceAccount hamgrd-disk-usage may now also:",
+        "  in the whole cluster: read nodes/stats",
+        "The ServiceAccount hamgrd-disk-usage may no longer:",
+        "  in the whole cluster: read nodes/metrics",
     ]
