@@ -100,7 +100,7 @@ etcd:
 settings: {}
 #  times: {member-ttl: 5s}
 
-# For profile etcd: true puts hamgrd in the group root, so that it sees disks that are full or read-only, and volumes left over
+# For profile etcd: true puts hamgrd in the group root, so that it sees disks that are read-only, and volumes left over
 # from a reboot. It could then also read what other pods on its node have mounted, Secrets too (docs/reference/security.md).
 # Empty: false in a new install and under `helm template`. An upgrade keeps what is in force.
 lookAtDisks: ""

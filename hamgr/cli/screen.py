@@ -22,11 +22,13 @@ def wants_short_form(status: StatusDoc | None, *, full: bool) -> bool:
 
 def fitted(*lines: str) -> str:
     """The text with its long lines broken between words, where stdout is a terminal."""
-    text = "\n".join(lines)
-    if not sys.stdout.isatty():
-        return text
+    text, width = "\n".join(lines), find_width()
+    return text if width is None else folded(text, width)
 
-    return folded(text, shutil.get_terminal_size().columns)
+
+def find_width() -> int | None:
+    """Return the terminal's columns, or None if stdout is no terminal."""
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else None
 
 
 def say(*lines: str) -> None:

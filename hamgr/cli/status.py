@@ -21,7 +21,7 @@ from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
-from hamgr.cli.screen import clipped, fitted, wants_short_form
+from hamgr.cli.screen import clipped, find_width, fitted, wants_short_form
 from hamgr.cli.status_now import quick_look, written
 from hamgr.store.errors import StoreError
 lazy from hamgr.cli.connection import Target
@@ -147,9 +147,9 @@ def _watch(store: Store, full: bool, interval_s: float) -> None:
         try:
             doc, led = fetch(store)
             if wants_short_form(doc, full=full):
-                text = render_short_status(doc)
+                text = render_short_status(doc, width=find_width())
             else:
-                text = render_status(doc, led=led, full=full, brief=not full)
+                text = render_status(doc, led=led, full=full, brief=not full, width=find_width())
         except (StoreError, CommandError) as error:
             text = f"{error} (trying again)"
         if sys.stdout.isatty():

@@ -17,7 +17,7 @@ from hamgr.cli.connection import resolve, store_config
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
-from hamgr.cli.screen import fitted, wants_short_form
+from hamgr.cli.screen import find_width, fitted, wants_short_form
 from hamgr.store.glance import glance
 from hamgr.store.upgrade import parse_status
 lazy from hamgr.store.config import StoreConfig
@@ -68,8 +68,10 @@ def successor(doc: StatusDoc, leader: Any) -> str:
 
 def written(doc: StatusDoc, *, led: bool, full: bool) -> str:
     """The text as stdout wants it: a terminal has a width, and colours."""
-    is_short = wants_short_form(doc, full=full)
-    text = fitted(render_short_status(doc) if is_short else render_status(doc, led=led, full=full))
+    if wants_short_form(doc, full=full):
+        text = fitted(render_short_status(doc, width=find_width()))
+    else:
+        text = fitted(render_status(doc, led=led, full=full, width=find_width()))
     return coloured(text) if wanted(sys.stdout.isatty(), os.environ) else text
 
 

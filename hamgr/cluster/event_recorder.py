@@ -18,6 +18,7 @@ from hamgr.store.eventlog import EventLog
 from hamgr.store.upgrade import parse_events
 
 _MOST_WAITS = 200
+_LONGEST_TEXT = 4000
 
 log = structlog.get_logger("hamgr.leader")
 
@@ -62,7 +63,7 @@ class EventRecorder:
 
     def has_warned(self, text: str) -> bool:
         """Whether an earlier leader has told this, and it is still in the log."""
-        return READ.masked(text) in self._before
+        return clean_text(text) in self._before
 
     def emit(
         self, code: str, text: str, /, *, level: str = "info", node: str = "", resource: str = "", **data: Any
@@ -70,8 +71,8 @@ class EventRecorder:
         """Tell one thing: a code with its data for programs, a sentence for people."""
         at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         if "reason" in data:
-            data["reason"] = READ.masked(data["reason"])
-        event = self.annotate(self.trials.mark(Event(at, code, READ.masked(text), level, node, resource, data)))
+            data["reason"] = clean_text(data["reason"])
+        event = self.annotate(self.trials.mark(Event(at, code, clean_text(text), level, node, resource, data)))
         self._note(event)
         if self._held is not None and _is_routine(event):
             self._held = None if code == "transition_ended" else [*self._held, event]
@@ -93,7 +94,7 @@ class EventRecorder:
 
     def _write_with_names(self, key: str, resource: str, describe: Callable[[Names], str]) -> dict[str, str]:
         owner = self.find_owner(resource) if resource else None
-        return {} if owner is None else {key: READ.masked(describe(Names((owner,))))}
+        return {} if owner is None else {key: clean_text(describe(Names((owner,))))}
 
     def hold_back(self) -> None:
         """The next transition is the last one over again: it is told only if something else is before it has ended.
@@ -111,6 +112,12 @@ class EventRecorder:
             self._journal.put(key, value)
         for key in deletes:
             self._journal.delete(key)
+
+
+def clean_text(text: str) -> str:
+    """Mask and shorten the text of an event or alert, which may quote any value. Its end has the remedy, and stays."""
+    text, half = READ.masked(text), _LONGEST_TEXT // 2
+    return text if len(text) <= _LONGEST_TEXT else f"{text[:half]} [...] {text[-half:]}"
 
 
 def _ends_failover(event: Event) -> bool:

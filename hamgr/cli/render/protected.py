@@ -11,7 +11,7 @@ from hamgr.cli.render.adopted import list_views
 from hamgr.cli.render.disks import list_columns
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.problems import end_sentence, list_short_warnings
-from hamgr.cli.render.table import table
+from hamgr.cli.render.table import split_table
 from hamgr.cli.render.times import day_and_time, time_of_day
 
 WORKLOAD_TITLES = ("WORKLOAD", "READY", "NODE", "CAN FAIL OVER", "LAST FAILOVER")
@@ -57,16 +57,17 @@ def list_workload_rows(status: StatusDoc, zone: tzinfo | None = None) -> Iterato
         yield [each.id, f"{len(each.ready)}/{each.replicas}", ",".join(_list_hosts(each)) or "-", answer, last]
 
 
-def tabulate(status: StatusDoc, zone: tzinfo | None) -> str:
+def tabulate(status: StatusDoc, zone: tzinfo | None, width: int | None) -> str:
     """Return the table that leads the status of a cluster without resources."""
-    rows = _draw(status, WORKLOAD_TITLES, list_workload_rows(status, zone))
+    rows = _draw(status, WORKLOAD_TITLES, list_workload_rows(status, zone), width)
     return rows or "No workload is protected. To protect one: hamgr protect deployment/NAME"
 
 
-def _draw(status: StatusDoc, titles: tuple[str, ...], rows: Iterable[list[str]]) -> str:
+def _draw(status: StatusDoc, titles: tuple[str, ...], rows: Iterable[list[str]], width: int | None) -> str:
     """The columns about disks come last, so that the others keep their places."""
     columns = list_columns(status)
-    return table(([*row, *(cells.get(row[0], "-") for cells in columns.values())] for row in rows), (*titles, *columns))
+    whole = [[*row, *(cells.get(row[0], "-") for cells in columns.values())] for row in rows]
+    return split_table(whole, (*titles, *columns), width)
 
 
 def list_short_rows(status: StatusDoc, zone: tzinfo | None = None) -> tuple[tuple[str, ...], list[list[str]]]:
@@ -101,11 +102,11 @@ def _name_last_failover(state: FailoverStatus, zone: tzinfo | None) -> str:
     return f"{day_and_time(state.last_at, zone)[:19]} from {state.last_from}" if state.last_at else "-"
 
 
-def render_short_status(status: StatusDoc, zone: tzinfo | None = None) -> str:
+def render_short_status(status: StatusDoc, zone: tzinfo | None = None, width: int | None = None) -> str:
     """Return the table, and what to do. The warnings below it give the reasons for its answers."""
     titles, cells = list_short_rows(status, zone)
     rows = [[*first, answer.partition(" (")[0], last] for *first, answer, last in cells]
-    workloads = _draw(status, titles, rows) or _NOTHING_PROTECTED
+    workloads = _draw(status, titles, rows, width) or _NOTHING_PROTECTED
 
     found = list_short_warnings(status, lambda each: bool(rows) or each.code != "no-configuration")
     adopted = {each.id for each in status.adopted}

@@ -49,13 +49,19 @@ _OF_A_KIND = 3
 
 
 def render_status(
-    doc: StatusDoc, *, led: bool = True, full: bool = False, brief: bool = False, zone: tzinfo | None = None
+    doc: StatusDoc,
+    *,
+    led: bool = True,
+    full: bool = False,
+    brief: bool = False,
+    zone: tzinfo | None = None,
+    width: int | None = None,
 ) -> str:
     """The whole document: what is wrong first, then crm_mon's sections in its order; empty ones are left out.
 
     led: whether somebody leads right now. full: also node attributes, fail counts and all of the fencing history.
     brief: a line in place of the summary, and no notices, for a small window. zone: for times of day; None is the
-    machine's own.
+    machine's own. width: the terminal's.
     """
     failed = failing(doc.fencing)
     pending = [fence for fence in doc.fencing if fence.outcome == "pending"]
@@ -86,7 +92,7 @@ def render_status(
     ]
     blocks = [(title, [_laid_out(line) for line in lines]) for title, lines in sections]
     text = "\n\n".join("\n".join([title, *lines]) for title, lines in blocks if lines)
-    text = f"{tabulate(doc, zone)}\n\n{text}" if doc.has_only_workloads else text
+    text = f"{tabulate(doc, zone, width)}\n\n{text}" if doc.has_only_workloads else text
     return f"{_headline(doc, led, zone)}\n{text}" if brief else text
 
 

@@ -17,3 +17,20 @@ def table(rows: Iterable[Sequence[str]], title: Sequence[str] = (), indent: str 
         indent + "  ".join([*(cell.ljust(width) for cell, width in zip(line, widths, strict=False)), line[-1]]).rstrip()
         for line in lines
     )
+
+
+def split_table(rows: Sequence[Sequence[str]], title: Sequence[str], width: int | None) -> str:
+    """Return the table, in several parts if it is wider than the terminal. Each part begins with the first column."""
+
+    def draw(columns: Sequence[int]) -> str:
+        return table(([row[index] for index in columns] for row in rows), [title[index] for index in columns])
+
+    if width is None or not rows:
+        return table(rows, title)
+    parts = [[0, 1]]
+    for column in range(2, len(title)):
+        if max(map(len, draw([*parts[-1], column]).splitlines())) <= width:
+            parts[-1].append(column)
+        else:
+            parts.append([0, column])
+    return "\n\n".join(map(draw, parts))

@@ -10,8 +10,8 @@ from hamgr.alerts.sender import AlertSender, Receipt
 from hamgr.api.conditions import UNKNOWN, WELL, Condition, Occasion
 from hamgr.api.events import Event
 from hamgr.api.incident import text_of
+from hamgr.cluster.event_recorder import clean_text
 from hamgr.leader.alerting.records import Told, ToldRecords
-from hamgr.masking import READ
 from hamgr.threads.chore import Chore
 
 RETRY_S = 3600.0  # after the sender has given up on a recipient
@@ -192,7 +192,7 @@ class Notifier(Chore):
         return Event(
             text_of(self._sender.now()),
             PROTECTION,
-            READ.masked(text),
+            clean_text(text),
             "info" if first.state == WELL else first.level,
             first.node,
             workloads[0] if len(workloads) == 1 else "",

@@ -17,6 +17,7 @@ from hamgr.api.status import (
     CRITICAL,
     MOST_OF_A_KIND,
     WARNING,
+    FailoverStatus,
     FenceStatus,
     Finding,
     NodeStatus,
@@ -85,6 +86,18 @@ def test_a_command_is_not_broken_across_lines():
 def test_a_healthy_status_is_the_table_and_one_line():
     lines = render_short_status(HEALTHY.with_more([Finding("slow-storage", "slow")])).splitlines()
     assert (len(lines), lines[1].split()[3], lines[3][:11]) == (4, "yes", "No warnings")
+
+
+@pytest.mark.parametrize("full", [False, True])
+def test_on_80_columns_the_status_splits_its_table_between_columns(monkeypatch, full):
+    pretend_terminal(monkeypatch)
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("NO_COLOR", "1")
+    failed_over = replace(HEALTHY.protected[0], failover=FailoverStatus(last_at=BEGAN, last_from="10.0.12.134"))
+    first, second = written(replace(HEALTHY, protected=(failed_over,)), led=True, full=full).split("\n\n")[:2]
+    assert [line.split()[-1] for line in first.splitlines()] == ["OVER", "yes"]
+    title, row = second.splitlines()
+    assert (row.startswith(DB), title.index("LAST FAILOVER")) == (True, row.index("2027-01-0"))
 
 
 def test_a_new_install_says_once_that_nothing_is_protected():
