@@ -53,7 +53,7 @@ BUGS = {
         54, play.STUCK, ("protect/workloads/fenceability", "self._is_being_restored(placement, claim))", "False)")
     ),
 }
-SEEDS = [26, 85, *(seed for seed, _ in BUGS.values())]
+SEEDS = [26, 85, 100_011, *(seed for seed, _ in BUGS.values())]
 
 
 def play_seeds(*seeds, source=None):

@@ -20,7 +20,7 @@ from hamgr.cli.restore.gitops import require_paused
 from hamgr.cli.restore.plan import choose_claim_model, plan_restore
 from hamgr.cli.restore.preparation import find_staging_claim, prepare_volume, require_staged
 from hamgr.cli.restore.record import Record, name_staging_claim, read_record
-from hamgr.cli.restore.reservation import release_others
+from hamgr.cli.restore.reservation import correct_capacity, release_others
 from hamgr.cli.restore.sources import KeptVolume, list_sources, name_source_claim, read_source, tabulate_sources
 from hamgr.cli.restore.swap import (
     OvertakenError,
@@ -167,9 +167,12 @@ def _has_volume(subject: Subject, source: str) -> bool:
 
 
 def _confirm_earlier_run(kube: Kube, subject: Subject, options: _Options) -> int:
-    volume = name_of(subject.require_disk()[1])
+    claim, disk = subject.require_disk()
+    volume = name_of(disk)
     if not options.dry_run:
-        release_others(kube, subject, volume)  # their restore's record may have gone with the workload
+        # A restore's record may have gone with the workload.
+        correct_capacity(kube, disk, claim)
+        release_others(kube, subject, volume)
         if _find_unconfirmed_source(subject):
             _await_start(kube, subject, volume, options, f"`hamgr restore {subject.arguments}` lists the other disks")
     text = f"Claim {subject.claim_name} has {options.source} already, so {subject.id} is left as it is."
