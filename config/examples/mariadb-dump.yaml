@@ -71,7 +71,7 @@ spec:
               set -euo pipefail
               export LC_ALL=C MYSQL_PWD=${DB_PASSWORD-}
               [[ -z ${DB_PASSWORD_IS_FILE-} ]] || MYSQL_PWD=$(printf %s "$MYSQL_PWD") # the image drops a file's last newline
-              login=(--user="$DB_USER" --default-character-set=utf8mb4 --max-allowed-packet=1G)
+              login=(--user="$DB_USER" --default-character-set=utf8mb4 --max-allowed-packet=1G --skip-ssl-verify-server-cert)
               server=(--host="$DB_HOST" --port="$DB_PORT")
               client=(mariadb "${login[@]}" --connect-timeout=10 --skip-reconnect --binary-mode --batch --raw --skip-column-names)
               ask() { "${client[@]}" "${server[@]}" --execute="$1"; }
@@ -85,7 +85,7 @@ spec:
               finish() {
                   if (($?)); then
                       df -h . >&2
-                      echo "The dump has failed, and the earlier ones are kept. If the claim above is full, grow it." >&2
+                      echo "The dump has failed, and the earlier ones are kept. Correct the error above, or grow a full claim." >&2
                   fi
                   rm -f "$name".*part
               }
@@ -101,7 +101,18 @@ spec:
               fi
               dump() { mariadb-dump "${login[@]}" "${server[@]}" "$@"; }
 
-              options=(--all-databases --ignore-database={mysql,sys,hamgr,'#mysql50#lost+found'} --routines --events)
+              # A default of NEXTVAL can be loaded only after its sequence, and not under LOCK TABLES.
+              options=(--routines --events --skip-add-locks)
+              own=(mysql sys hamgr information_schema performance_schema '#mysql50#lost+found')
+              names=$(ask "SELECT HEX(schema_name) FROM information_schema.schemata
+                  WHERE BINARY schema_name NOT IN ($(printf "'%s'," "${own[@]}") '.') ORDER BY schema_name NOT IN
+                  (SELECT table_schema FROM information_schema.tables WHERE table_type = 'SEQUENCE'), schema_name")
+              databases=(--databases --)
+              for hex in $names; do
+                  printf -v schema %b "$(sed 's/../\\x&/g' <<<"$hex")"
+                  databases+=("$schema")
+              done
+              [[ $names ]] || databases=(--all-databases "${own[@]/#/--ignore-database=}")
               has_log=$(ask 'SELECT @@log_bin')
               ((!has_log)) || options+=(--master-data=2 --gtid)
               versioned=$(ask "SELECT COUNT(*) FROM information_schema.tables WHERE table_type = 'SYSTEM VERSIONED'")
@@ -119,16 +130,24 @@ spec:
               fi
 
               # A current row ends at the latest time that its server knows, which changed in MariaDB 11.5. With the other
-              # time, a server would take each of these rows for a deleted one.
+              # time, a server would take each of these rows for a deleted one. If row_end is the last column, no other changes.
               old="'2038-01-19 03:14:07.999999'" new="'2106-02-07 06:28:15.999999'"
-              dump "${options[@]}" --single-transaction | sed -E "
+              dump "${options[@]}" --single-transaction "${databases[@]}" | sed -E "
                   /^-- SET GLOBAL gtid_slave_pos=/w $name.gtid.part
                   /^\/\*M!101100 SET @old_system_versioning/,/^\/\*M!101100 SET system_versioning/ {
-                      s/([(,])($old|$new)([,)])/\1@row_end\3/g
+                      /^INSERT INTO /h
+                      G
+                      /\n.*[ \`]row_end\`?\) VALUES/ s/,($old|$new)(\)[,;])/,@row_end\2/g
+                      /\n.*[ \`]row_end\`?\) VALUES/! s/([(,])($old|$new)([,)])/\1@row_end\3/g
+                      s/\n.*//
                       /^\/\*M!101100 SET @old/a SET @row_end = $old /*M!110500 , @row_end = $new */;
                   }" | gzip >"$name.part"
               position=$(sed -n "\$s/.*='\([0-9,-]*\)';/\1/p" "$name.gtid.part")
-              dump --system=users --insert-ignore >"$name.accounts.part"
+              has_public=$(ask "SELECT COUNT(*) FROM mysql.user WHERE user = 'PUBLIC' AND is_role = 'Y'")
+              {
+                  ((!has_public)) || ask 'SHOW GRANTS FOR PUBLIC' | sed 's/$/;/' # mariadb-dump leaves these out
+                  dump --system=users --insert-ignore
+              } >"$name.accounts.part"
               file=$name${position:+_$position}.sql.gz
               sync "$name.part" "$name.accounts.part"
               mv "$name.accounts.part" "$name.accounts.sql"

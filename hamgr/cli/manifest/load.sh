@@ -20,16 +20,16 @@ wait $! && ((${#found[@]})) && [[ ${found[-1]#$'\n'} = $'complete\n' ]] ||
     fail "$ACCOUNTS is damaged or incomplete. Load another dump, or a copy of this one under another name."
 schemas=("${found[@]:0:${#found[@]}-1}")
 ((${#schemas[@]})) || fail "$DUMP has no database. It may be the dump of a new, empty server."
-names= drops=
+names= drops="SET foreign_key_checks = 0;"
 for index in "${!schemas[@]}"; do
     schema=${schemas[index]}
     ((index == 0)) || schema=${schema#$'\n'}
-    [[ ! ${schema,,} =~ ^(mysql|sys|hamgr|information_schema|performance_schema)$ ]] ||
+    [[ ! $schema =~ ^(mysql|sys|hamgr|information_schema|performance_schema)$ ]] ||
         fail "$DUMP has the database $schema, which belongs to the server. Load such a dump with mariadb itself."
-    names+=${names:+,}$(quote "$schema")
+    names+="${names:+,}IF(@@lower_case_table_names, LOWER($(quote "$schema")), $(quote "$schema"))"
     drops+="DROP DATABASE IF EXISTS \`${schema//\`/\`\`}\`;"$'\n'
 done
-is_in_dump() { echo "CONVERT($1 USING utf8mb4) COLLATE utf8mb4_general_ci IN ($names)"; }
+is_in_dump() { echo "CONVERT($1 USING utf8mb4) COLLATE utf8mb4_bin IN ($names)"; }
 
 echo "Waiting until $DB_HOST takes writes."
 until answer=$(ask 'SELECT @@read_only + 0' 2>&1) && [[ ${answer##*$'\n'} = 0 ]]; do
@@ -37,16 +37,42 @@ until answer=$(ask 'SELECT @@read_only + 0' 2>&1) && [[ ${answer##*$'\n'} = 0 ]]
     ((SECONDS - ${waits_since:=$SECONDS} < 600)) || fail "$DB_HOST has taken no writes for ten minutes. $answer"
     sleep 1
 done
-session=$(ask "SELECT IFNULL(IS_USED_LOCK('hamgr-load'), '')")
-[[ -z $session ]] || fail "Another load is running. If its pod is gone, end its session with: KILL $session"
+session=$(ask "SELECT IFNULL(IS_USED_LOCK('hamgr-load'), 0)")
+((session == 0)) || fail "Another load is running. If its pod is gone, end its session with: KILL $session"
 if [[ -z ${REPLACE-} ]]; then
-    used=$(ask "SELECT DISTINCT table_schema FROM information_schema.tables WHERE $(is_in_dump table_schema)")
-    [[ -z $used ]] || fail "These databases have tables already: ${used//$'\n'/, }. To drop them, $AGAIN"
+    used=$(ask "SELECT table_schema FROM information_schema.tables WHERE $(is_in_dump table_schema)
+        UNION SELECT routine_schema FROM information_schema.routines WHERE $(is_in_dump routine_schema)
+        UNION SELECT event_schema FROM information_schema.events WHERE $(is_in_dump event_schema)")
+    [[ -z $used ]] || fail "These databases have tables, routines or events already: ${used//$'\n'/, }. To drop them, $AGAIN"
     drops=
 fi
+distrusts=$(ask 'SELECT @@log_bin AND NOT @@log_bin_trust_function_creators')
+if ((distrusts)); then
+    unsafe=$(zcat -- "$DUMP" | sed -nE '/^DELIMITER ;;$/,/^DELIMITER ;$/ {
+        /^CREATE DEFINER=[^ ]* (AGGREGATE )?FUNCTION /h
+        /^    (NO SQL|READS SQL DATA|DETERMINISTIC)$/ { z; h }
+        /^DELIMITER ;$/ { z; x; /./p }
+    }')
+    [[ -z $unsafe ]] || fail "This server has a binary log, so it would refuse: ${unsafe%%$'\n'*}." \
+        "Run SET GLOBAL log_bin_trust_function_creators = 1, or give a pair param.trust_function_creators=true."
+fi
+
+# The server's own accounts stay as they are. Only CREATE USER IF NOT EXISTS may set a password.
+load_accounts() {
+    local own="[\`'](root|healthcheck|mariadb\.sys|hamgr_set_admin|hamgr_replica_\w*)[\`']@[\`'][^\`']*[\`']"
+    local method="\w+( USING '([^'\\\\]|\\\\.)*')?"
+    sed -E "
+        /SQL_MODE=/d
+        /^\/\*M!100005 GRANT /s/ TO $own/ TO CURRENT_USER/
+        /$own/d
+        /^GRANT /s/ IDENTIFIED (BY PASSWORD '[^']*'|VIA $method( OR $method)*)//" <"$ACCOUNTS" |
+        "${client[@]}" "${server[@]}" --force --init-command="SET sql_mode = 'NO_AUTO_CREATE_USER'" 2>&1 || true
+}
 
 outcome="The database is incomplete, so keep the application stopped. To load it again, $AGAIN"
 echo "Loading $DUMP. If this log ends here: $outcome"
+# A view needs its definer first, and a grant needs its table. So the accounts are loaded before and after.
+[[ ! -f $ACCOUNTS ]] || load_accounts >/dev/null
 {
     printf '%s\n' "DELIMITER //" "IF NOT GET_LOCK('hamgr-load', 0) THEN" \
         "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'Another load is running'; END IF//" "DELIMITER ;" \
@@ -71,15 +97,7 @@ kill "$watchdog" 2>/dev/null || true
 
 outcome="All rows are loaded, but some accounts are not. Correct the cause above. To load it again, $AGAIN"
 if [[ -f $ACCOUNTS ]]; then
-    # The server's own accounts stay as they are. Only CREATE USER IF NOT EXISTS may set a password.
-    own="[\`'](root|healthcheck|mariadb\.sys|hamgr_set_admin|hamgr_replica_\w*)[\`']@[\`'][^\`']*[\`']"
-    method="\w+( USING '([^'\\\\]|\\\\.)*')?"
-    errors=$(sed -E "
-        /SQL_MODE=/d
-        /^\/\*M!100005 GRANT /s/ TO $own/ TO CURRENT_USER/
-        /$own/d
-        /^GRANT /s/ IDENTIFIED (BY PASSWORD '[^']*'|VIA $method( OR $method)*)//" <"$ACCOUNTS" |
-        "${client[@]}" "${server[@]}" --force --init-command="SET sql_mode = 'NO_AUTO_CREATE_USER'" 2>&1) || true
+    errors=$(load_accounts)
     # A grant may outlive its table, column or routine.
     ! grep -E '^ERROR' <<<"$errors" | grep -vE '^ERROR (1054|1146|1305) ' >&2 || exit 1
     echo "Created the accounts that the server lacked. The others keep their passwords."

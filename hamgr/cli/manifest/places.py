@@ -51,6 +51,8 @@ def split_file(text: str) -> tuple[str, str]:
     folder, slash, name = text.rpartition("/")
     if not _STEM.fullmatch(name):
         raise ValueError(f"{text!r} names no file that ends in .sql.gz. The newest dump may be that of an empty server")
+    if slash and ":" not in folder:
+        raise ValueError(f"{text!r} is not REMOTE:BUCKET/PATH/FILE. For a dump on the claim, give only its name")
     return (parse_folder(folder) if slash else ""), name
 
 

@@ -143,7 +143,7 @@ def test_a_server_with_the_scratch_servers_options_takes_a_dump_and_runs_no_even
 def test_a_load_refuses_tables_and_its_printed_command_drops_only_the_dumps_databases(saved, new):
     new.server.sql("CREATE TABLE shop.later (v INT); CREATE DATABASE IF NOT EXISTS other")
     log = new.run("load", *name_source(saved), succeeds=False)
-    assert "have tables already: shop." in log
+    assert "or events already: shop." in log
     assert log.endswith("Nothing was changed.\n")
     printed = shlex.split(log.partition("run: ")[2].partition(" | ")[0])
     assert printed[:7] == ["kubectl", "hamgr", "manifest", "load", "deployment/db", "-n", "shop"]
@@ -284,3 +284,55 @@ def test_a_table_that_is_versioned_by_transaction_is_dumped_without_history(new)
     assert "not their history" in new.run("dump")
     new.run("load", f"--from={new.list_dumps()[0]}", "--replace")
     assert new.server.sql("SELECT v FROM shop.t") == [(7,)]
+
+
+LINKED = """
+    CREATE DATABASE a; CREATE DATABASE z; CREATE DATABASE SYS; CREATE DATABASE `-x`;
+    CREATE TABLE SYS.t AS SELECT 1 AS v;
+    CREATE SEQUENCE z.s; CREATE SEQUENCE z.own; CREATE TABLE z.t (id INT DEFAULT NEXTVAL(z.own));
+    CREATE TABLE a.parent (id INT PRIMARY KEY DEFAULT NEXTVAL(z.s));
+    CREATE TABLE z.child (id INT, FOREIGN KEY (id) REFERENCES a.parent (id));
+    INSERT INTO z.t VALUES (); INSERT INTO a.parent VALUES (); INSERT INTO z.child VALUES (1);
+    CREATE USER owner; GRANT ALL ON a.* TO owner; GRANT SELECT ON z.t TO PUBLIC;
+    CREATE DEFINER = owner VIEW a.first AS SELECT id FROM a.parent;
+    CREATE DEFINER = owner VIEW a.second AS SELECT id FROM a.first;
+    CREATE FUNCTION a.safe() RETURNS INT DETERMINISTIC RETURN 1;
+    CREATE TABLE a.offers (until DATETIME(6)) WITH SYSTEM VERSIONING;
+    INSERT INTO a.offers VALUES ('2106-02-07 06:28:15.999999');
+    CREATE TABLE a.named (s TIMESTAMP(6) AS ROW START, e TIMESTAMP(6) AS ROW END, v INT, PERIOD FOR SYSTEM_TIME (s, e))
+        WITH SYSTEM VERSIONING;
+    INSERT INTO a.named (v) VALUES (1)
+"""
+LINKED_ROWS = "SELECT * FROM SYS.t, z.t AS other, z.child, a.second, a.offers, a.named"
+
+
+def test_objects_that_need_each_other_are_loaded_and_replaced(tmp_path):
+    modes = "--log-bin", "--sql-mode=EMPTY_STRING_IS_NULL"
+    with run_server(tmp_path / "old", "old") as first, run_server(tmp_path / "new", "new", *modes) as second:
+        cluster = Cluster(first, tmp_path)
+        assert "Wrote " in cluster.run("dump")  # of a server without a database
+        await_next_second()
+        first.sql(LINKED)
+        cluster.run("dump")
+        source, cluster.server = f"--from={cluster.list_dumps()[-1]}", second
+        assert b",@row_end,1)" in gzip.decompress((cluster.dumps / cluster.list_dumps()[-1]).read_bytes())
+        second.sql("CREATE DATABASE A; CREATE TABLE A.t (v INT)")
+        for options in ((), ("--replace",)):
+            cluster.run("load", source, *options)
+            assert second.sql(LINKED_ROWS) == first.sql(LINKED_ROWS) != []
+        assert second.sql("SELECT * FROM z.t", user="owner", password="") == [(1,)]
+
+        await_next_second()
+        first.sql("CREATE FUNCTION a.unsafe() RETURNS INT RETURN 1")
+        cluster.server = first
+        cluster.run("dump")
+        source, cluster.server = f"--from={cluster.list_dumps()[-1]}", second
+        log = cluster.run("load", source, "--replace", succeeds=False)
+        assert ("FUNCTION `unsafe`" in log, log.endswith("Nothing was changed.\n")) == (True, True)
+        second.sql(re.search("Run (SET GLOBAL .*?),", log)[1])
+        cluster.run("load", source, "--replace")
+
+
+def test_a_load_overwrites_no_routine(saved, new):
+    new.server.sql("CREATE PROCEDURE shop.quoting() DO 1")
+    assert "already: shop." in new.run("load", *name_source(saved), succeeds=False)
