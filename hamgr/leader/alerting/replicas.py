@@ -19,6 +19,7 @@ from hamgr.resources.executor.sets import AILING, DIFFERS, LOG_SPACE, OWN_ROWS, 
 
 STOPPED_S = 30.0  # hamgr repairs or reseeds a replica sooner, if it can
 IN_STEP_S = 10.0
+_LOGS_REPEAT_S = 86400.0  # a warning about binary logs that returns within this time is not sent again
 _CATCHES_UP = (ReplicaState.LAGGING, ReplicaState.SEEDING)
 _NODE_IN_DOUBT = ("node-silent", "node-unclean", "fencing")
 
@@ -47,11 +48,12 @@ def list_replica_conditions(status: StatusDoc) -> Iterator[Condition]:
         owner = names.find_owner(top.id)
         if primary is None or (owner is not None and owner.is_down):
             yield Condition(f"replica/{base_of(instance)}", UNKNOWN)
-            yield Condition(f"logs/{base_of(instance)}", UNKNOWN)
+            yield Condition(f"logs/{base_of(instance)}", UNKNOWN, forget_s=_LOGS_REPEAT_S)
             continue
         replicas = [each for each in servers if each.role == "Unpromoted"]
         yield _judge_replicas(base_of(instance), replicas, status, is_complete=top.id not in incomplete)
-        yield _judge_logs(primary, names)
+        if reason := primary.read(LOG_SPACE):
+            yield _warn_of_logs(primary, reason, names)
 
 
 def is_told_as_replica(finding: Finding, status: StatusDoc) -> bool:
@@ -117,11 +119,14 @@ def _explain_stop(replica: _Server, status: StatusDoc) -> str:
     return text
 
 
-def _judge_logs(primary: _Server, names: Names) -> Condition:
+def _warn_of_logs(primary: _Server, reason: str, names: Names) -> Condition:
     """There is no all-clear: purged logs stay purged, and a share that hovers at its limit is told once."""
-    key = f"logs/{base_of(primary.id)}"
-    if not (reason := primary.read(LOG_SPACE)):
-        return Condition(key, UNKNOWN)
-    text = f"{names.of(primary.id)} on {primary.node}: {reason}"
-    workload = names.of_workload(base_of(primary.id))
-    return Condition(key, name_state(reason), "binary_logs", text, workload=workload, node=primary.node)
+    return Condition(
+        f"logs/{base_of(primary.id)}",
+        name_state(reason),
+        "binary_logs",
+        f"{names.of(primary.id)} on {primary.node}: {reason}",
+        workload=names.of_workload(base_of(primary.id)),
+        node=primary.node,
+        forget_s=_LOGS_REPEAT_S,
+    )

@@ -159,3 +159,10 @@ def test_binary_logs_that_hover_at_their_limit_are_one_message_and_a_purge_is_an
     large, purged = show_pair(primary={"log-space": "large"}), show_pair(primary={"log-space": "purged"})
     statuses = large, show_pair(), large, purged
     assert [len(leader.show(each, 3600)) for each in statuses] == [1, 0, 0, 1]
+
+
+def test_binary_logs_that_are_large_again_after_a_day_without_trouble_alert_again(leader):
+    large = show_pair(primary={"log-space": "large"})
+    assert leader.list_tasks(large, show_pair()) == ["binary_logs"]
+    leader.time += 86400
+    assert leader.list_tasks(show_pair(), large) == ["binary_logs"]
