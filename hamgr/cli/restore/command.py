@@ -15,7 +15,7 @@ from hamgr.cli.kubernetes import open_as_user, translate_errors
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import TEXT, print_result
 from hamgr.cli.param_types import Span
-from hamgr.cli.restore.checks import check_workload
+from hamgr.cli.restore.checks import check_volume, check_workload
 from hamgr.cli.restore.gitops import require_paused
 from hamgr.cli.restore.plan import choose_claim_model, plan_restore
 from hamgr.cli.restore.preparation import find_staging_claim, prepare_volume, require_staged
@@ -36,6 +36,7 @@ from hamgr.cli.snapshots.command import check_source_name, workload_options
 from hamgr.cli.snapshots.subject import Subject, find_object, read_claim, read_workload, refusing, uses_claim
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of, uid_of
+from hamgr.kube.pods import is_ready
 from hamgr.kube.reclaim import ANNOTATION_RESTORE
 from hamgr.protect.snapshots.snapshot import SnapshotError
 from hamgr.protect.workloads.workload import Workload
@@ -209,7 +210,7 @@ def _begin(kube: Kube, subject: Subject, earlier: Record | None, options: _Optio
         subject = _check_again(kube, subject, options)
         if not isinstance(source, KeptVolume):
             require_staged(kube, subject, volume)
-    replaced = name_of(subject.volume) if subject.volume else earlier.replaced if earlier else ""
+    replaced = name_of(subject.volume) if subject.volume else earlier.original if earlier else ""
     replicas = max(subject.workload.replicas, earlier.replicas if earlier else 0)
     claim = choose_claim_model(subject, source, earlier)
     record = Record(source.name, name_of(volume), "" if replaced == name_of(volume) else replaced, claim, replicas)
@@ -245,6 +246,9 @@ def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Op
     record = interrupted.reverse() if is_undo else interrupted
     volume = find_object(kube, PV, record.volume)
     if options.source in ("", record.source) and volume is not None and not is_terminating(volume):
+        if _would_stop_server(subject, record):
+            check_workload(kube, subject)
+            check_volume(kube, subject, volume)
         return _resume(kube, subject, interrupted, record, options)
     options = replace(options, source=options.source or record.source)
     if options.source == f"pv/{interrupted.volume}" and volume is None:
@@ -256,6 +260,13 @@ def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Op
             f"the restore of its claim {subject.claim_name} was interrupted. {advise_resuming(subject, interrupted)}"
         )
     return _begin(kube, subject, interrupted, options)
+
+
+def _would_stop_server(subject: Subject, record: Record) -> bool:
+    """Once the claim is deleted or the server is down, a refusal would save nothing."""
+    if subject.claim is None or is_terminating(subject.claim) or _has_volume(subject, f"pv/{record.volume}"):
+        return False
+    return any(map(is_ready, subject.workload.pods))
 
 
 def _resume(kube: Kube, subject: Subject, interrupted: Record, record: Record, options: _Options) -> int:

@@ -39,6 +39,11 @@ class Record:
     def claim_name(self) -> str:
         return name_of(self.claim)
 
+    @property
+    def original(self) -> str:
+        """The PersistentVolume that the claim had before the restore and any undo of it, or ""."""
+        return self.volume if self.is_undo else self.replaced
+
     def to_text(self) -> str:
         return json.dumps(asdict(self), separators=(",", ":"))
 

@@ -32,10 +32,7 @@ def describe_result(kube: Kube, subject: Subject, record: Record) -> Iterator[st
     if has_pod_for(subject.workload.kind, kube.get(subject.path), subject.claim_name):
         yield f"{subject.id} is ready, on the data of {record.source}."
     else:
-        number = (
-            subject.claim_name.rpartition("-")[2] if find_claim_template(subject.workload, subject.claim_name) else 0
-        )
-        start = f"kubectl scale {subject.arguments} --replicas={int(number) + 1}"
+        start = f"kubectl scale {subject.arguments} --replicas={_count_needed_replicas(subject)}"
         yield f"{subject.id} has the data of {record.source}, and is stopped. To start it: `{start}`"
     metadata, spec = record.claim["metadata"], record.claim["spec"]
     size = spec["resources"]["requests"]["storage"]
@@ -55,6 +52,14 @@ def describe_result(kube: Kube, subject: Subject, record: Record) -> Iterator[st
         yield f"pv/{record.replaced} is kept, and costs money. Once you have checked the data, erase it with `{delete}`"
         if not record.is_undo:
             yield f"To undo this: `{spell_undo(subject, record)}`"
+
+
+def _count_needed_replicas(subject: Subject) -> int:
+    """Return the smallest scale that gives the claim a pod."""
+    if find_claim_template(subject.workload, subject.claim_name) is None:
+        return 1
+    first: int = (subject.workload.obj["spec"].get("ordinals") or {}).get("start", 0)
+    return int(subject.claim_name.rpartition("-")[2]) - first + 1
 
 
 def advise_resuming(subject: Subject, record: Record) -> str:

@@ -10,6 +10,7 @@ from hamgr.cli.protect import read_object
 from hamgr.cli.restart_wait import list_pods
 from hamgr.kube.affinity import is_tolerated, why_not_for_pod, why_not_for_volume
 from hamgr.kube.claim_marks import MEMBER, read_marks
+from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
@@ -119,9 +120,13 @@ def uses_claim(workload: Workload, claim: str) -> bool:
 
 def find_claim_template(workload: Workload, claim: str) -> Obj | None:
     """Return the template from which a StatefulSet would create this claim."""
+    return _find_template(workload.obj, claim)
+
+
+def _find_template(obj: Obj, claim: str) -> Obj | None:
     stem, _, number = claim.rpartition("-")
-    templates = listed_in(workload.obj["spec"], "volumeClaimTemplates") if number.isdecimal() else ()
-    return next((each for each in templates if stem == f"{name_of(each)}-{name_of(workload.obj)}"), None)
+    templates = listed_in(obj["spec"], "volumeClaimTemplates") if number.isdecimal() else ()
+    return next((each for each in templates if stem == f"{name_of(each)}-{name_of(obj)}"), None)
 
 
 def _read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, list[str]]:
@@ -130,17 +135,31 @@ def _read_workload(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Ob
     except CommandError as error:
         if error.code != Exit.NO_OBJECT:
             raise
+        given, kind, claim = parse_reference(reference)
+        if kind is PVC:  # a restore deletes the claim
+            users = _list_users(kube, given or namespace or find_namespace(kube.config), claim)
+            if len(users) == 1:
+                return *users[0], [claim]
         advice = f"If it was deleted, apply its manifest first, {WITHOUT_SERVER}"
         raise CommandError(f"{error}. {advice}", error.code) from None
     if kind is not PVC:
         return kind, obj, _list_claims(kind, obj)
     namespace, _, claim = parse_reference(name)
-    listed = ((kind, each) for kind in WORKLOAD_KINDS for each in kube.list(kind.collection(namespace)).items)
-    users = [user for user in listed if claim in _list_claims(*user)]
+    users = _list_users(kube, namespace, claim)
     if len(users) != 1:
         named = ", ".join(f"{WORDS[kind]}/{name_of(each)}" for kind, each in users)
         raise SnapshotError(f"name one of its users: {named}" if users else "no Deployment or StatefulSet uses it")
     return *users[0], [claim]
+
+
+def _list_users(kube: Kube, namespace: str, claim: str) -> list[tuple[Kind, Obj]]:
+    """A StatefulSet that a restore has scaled to 0 still has the claims of all its pods."""
+    return [
+        (kind, obj)
+        for kind in WORKLOAD_KINDS
+        for obj in kube.list(kind.collection(namespace)).items
+        if claim in _list_claims(kind, obj) or (is_being_restored(obj) and _find_template(obj, claim))
+    ]
 
 
 def _list_claims(kind: Kind, obj: Obj) -> list[str]:

@@ -9,6 +9,8 @@ from hamgr_sandbox.plain_workloads import make_claim, make_stateful_set
 
 from hamgr.cli.restore.record import Record, copy_claim, name_staging_claim
 from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, Reading, Step, choose_step
+from hamgr.cli.restore.wording import describe_result
+from hamgr.cli.snapshots.subject import read_subject
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ZONE
@@ -351,3 +353,45 @@ def test_only_a_scheduled_snapshot_that_is_not_ready_gives_way(world, origin, co
     assert (rehearse(world, "pv/kept")[0], len(world.list_snapshots())) == (code, 1)
     world.run(*RESTORE, "--yes", "--timeout=1s")
     assert len(world.list_snapshots()) == bool(code)
+
+
+def test_an_interrupted_restore_is_checked_again_before_it_stops_a_server(world):
+    world.start_server()
+    record_restore(world)
+    words = "restore", "deployment/db", "--yes", "--timeout=1s"
+    world.kube.patch_merge(NODE.path("n1"), {"spec": {"taints": [{"key": "cordoned", "effect": "NoSchedule"}]}})
+    assert "no ready node fits" in refuse(world, *words)
+    spec = world.kube.get(DB)["spec"]["template"]["spec"]
+    world.add(POD, "dump", {"phase": "Succeeded"}, spec=spec)
+    assert "`kubectl delete pod dump -n default`" in refuse(world, *words)
+    assert world.run("restore", "deployment/db", "--from=pv/present", "--dry-run")[0] == 0
+
+
+def remove_claim(world):
+    world.kube.patch_merge(CLAIM, {"metadata": {"finalizers": None}})
+    world.kube.delete(CLAIM, uid=uid_of(world.kube.get(CLAIM)), grace=0)
+
+
+def test_a_restore_after_an_interrupted_undo_goes_back_to_the_servers_disk(world):
+    record = Record("night", "kept", "present", copy_claim(world.kube.get(CLAIM)), 1).reverse()
+    world.annotate(DB, **{ANNOTATION_RESTORE: record.to_text()})
+    remove_claim(world)
+    world.add_volume("older")
+    text = world.run("restore", "deployment/db", "--from=pv/older", "--yes", "--timeout=1s")[1]
+    assert "undo it with `hamgr restore deployment/db -n default --from pv/present`" in text
+
+
+def test_a_restore_of_a_claim_can_be_run_again_once_that_claim_is_gone(world):
+    record_restore(world)
+    remove_claim(world)
+    assert "was interrupted" in world.run("restore", "pvc/data-db", "--dry-run")[1]
+    assert "does not exist" in world.run("restore", "pvc/misspelt")[1]
+
+
+def test_a_set_whose_ordinals_begin_at_1_is_started_with_one_replica(world):
+    workload = make_stateful_set("set", 0)[-1]
+    workload["spec"]["ordinals"] = {"start": 1}
+    world.kube.post(STATEFUL_SET.collection("default"), workload)
+    subject = read_subject(world.kube, "statefulset/set", "default")
+    record = Record("pv/kept", "kept", "", copy_claim(world.kube.get(CLAIM)), 0)
+    assert "--replicas=1`" in next(describe_result(world.kube, subject, record))
