@@ -244,6 +244,10 @@ def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Op
         )
     is_undo = bool(interrupted.replaced) and options.source == f"pv/{interrupted.replaced}"
     record = interrupted.reverse() if is_undo else interrupted
+    if record.replaced and find_object(kube, PV, record.replaced) is None:  # it was erased meanwhile
+        is_same = record == interrupted
+        record = replace(record, replaced="")
+        interrupted = record if is_same else interrupted
     volume = find_object(kube, PV, record.volume)
     if options.source in ("", record.source) and volume is not None and not is_terminating(volume):
         if _would_stop_server(subject, record):

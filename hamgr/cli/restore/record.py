@@ -70,7 +70,7 @@ def read_record(workload: Obj) -> Record | None:
                 } as claim,
                 "replicas": int(replicas),
                 **more,
-            }:
+            } if volume:
                 return Record(source, volume, replaced, dict(claim), replicas, bool(more.get("is_undo")))
     raise SnapshotError(
         f"its annotation {ANNOTATION_RESTORE} is damaged. Check which volume its claim has, then remove the "

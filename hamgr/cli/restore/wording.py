@@ -10,6 +10,11 @@ from hamgr.kube.occupants import parse_amount
 from hamgr.kube.reclaim import is_retained
 
 _BOUND_BY_KUBERNETES = "pv.kubernetes.io/bound-by-controller"
+# The test fails once a later restore has given that disk back to a claim.
+_ERASE = (
+    '[{"op":"test","path":"/status/phase","value":"Released"},'
+    '{"op":"add","path":"/spec/persistentVolumeReclaimPolicy","value":"Delete"}]'
+)
 
 
 def describe_resumption(subject: Subject, interrupted: Record, record: Record) -> Iterator[str]:
@@ -48,7 +53,7 @@ def describe_result(kube: Kube, subject: Subject, record: Record) -> Iterator[st
     ):
         yield f"If your manifest sets the claim's volumeName, change it to {record.volume}."
     if (replaced := find_object(kube, PV, record.replaced or "-")) and is_retained(replaced):
-        delete = f"""kubectl patch pv {record.replaced} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Delete"}}}}'"""
+        delete = f"kubectl patch pv {record.replaced} --type=json -p '{_ERASE}'"
         yield f"pv/{record.replaced} is kept, and costs money. Once you have checked the data, erase it with `{delete}`"
         if not record.is_undo:
             yield f"To undo this: `{spell_undo(subject, record)}`"

@@ -121,7 +121,7 @@ class RestoreWatch:
         as_of = parse_time(annotations.get(ANNOTATION_DATA_AS_OF))
         outcome = f"restored from {source}" + (f", as of {text_of(as_of)[:19].replace('T', ' ')} UTC" if as_of else "")
         replaced = before.disk or next(reversed(before.lost), None)
-        if replaced is not None and not replaced.is_same(after.disk):
+        if replaced is not None and not replaced.is_same(after.disk) and self._catalog.cache.get(PV, replaced.volume):
             outcome += f"; later writes stayed on pv/{replaced.volume}"
         return volume, outcome
 

@@ -1,6 +1,7 @@
 """What `snapshot` and `restore` refuse and say. The campaign in tests/fixtures/restore_campaign has the restores."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -11,7 +12,7 @@ from hamgr.cli.restore.record import Record, copy_claim, name_staging_claim
 from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, Reading, Step, choose_step
 from hamgr.cli.restore.wording import describe_result
 from hamgr.cli.snapshots.subject import read_subject
-from hamgr.kube.errors import Forbidden
+from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import NODE, POD, PV, PVC, STATEFUL_SET, STORAGE_CLASS, Kind, uid_of
@@ -395,3 +396,25 @@ def test_a_set_whose_ordinals_begin_at_1_is_started_with_one_replica(world):
     subject = read_subject(world.kube, "statefulset/set", "default")
     record = Record("pv/kept", "kept", "", copy_claim(world.kube.get(CLAIM)), 0)
     assert "--replicas=1`" in next(describe_result(world.kube, subject, record))
+
+
+def test_the_command_that_erases_a_replaced_disk_fails_once_a_claim_has_that_disk_again(world):
+    subject, claim = read_subject(world.kube, "deployment/db", "default"), copy_claim(world.kube.get(CLAIM))
+    text = " ".join(describe_result(world.kube, subject, Record("pv/present", "present", "kept", claim, 1)))
+    patch = json.loads(re.search("patch pv kept --type=json -p '(.*?)'", text)[1])
+    with pytest.raises(KubeError):
+        world.kube.patch_json(PV.path("present"), patch)
+    assert world.kube.patch_json(PV.path("kept"), patch)["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
+
+
+def test_a_replaced_disk_that_is_gone_is_not_offered(world):
+    record = Record("pv/kept", "kept", "erased", copy_claim(world.kube.get(CLAIM)), 1)
+    world.annotate(DB, **{ANNOTATION_RESTORE: record.to_text()})
+    code, text = world.run("restore", "deployment/db", "--dry-run")
+    assert (code, "gets the data of pv/kept" in text, "erased" in text) == (0, True, False)
+
+
+def test_a_record_without_a_volume_is_damaged(world):
+    record = Record("pv/kept", "", "present", copy_claim(world.kube.get(CLAIM)), 1)
+    world.annotate(DB, **{ANNOTATION_RESTORE: record.to_text()})
+    assert "is damaged" in refuse(world)
