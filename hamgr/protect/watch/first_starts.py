@@ -3,6 +3,7 @@
 The next pod would take that directory as complete. The evidence is stored, as the leader may be lost with the node.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -12,15 +13,16 @@ from hamgr.cluster.memo import Memo
 from hamgr.cluster.stored_map import StoredMap
 from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import condition, is_declared_off
-from hamgr.kube.objects import NODE, POD, PVC, Obj, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, PVC, SERVICE, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import has_run, is_ready, node_of
+from hamgr.kube.server_container import list_server_options
 from hamgr.kube.volumes import written_claims
 from hamgr.nodes.observations import NodeObservations
 from hamgr.protect.sightings import Sightings
 from hamgr.protect.watch.last_runs import list_known_users, read_creation
 from hamgr.protect.workloads.catalog import Catalog
-from hamgr.protect.workloads.servers import count_restarts, is_probed_over_network, list_servers
+from hamgr.protect.workloads.servers import count_restarts, find_port, is_probed_over_network, list_servers
 from hamgr.protect.workloads.workload import Placement, Workload
 
 _TOGETHER_S = 10.0  # no earlier pod can have filled a disk that is at most this much older than the pod
@@ -28,6 +30,7 @@ _REMEMBERED_S = 3600.0  # for which the cache can be trusted to remember a delet
 _REPORT_S = 5.0  # from a container's start to the kubelet's first report of it
 _RENEW_S, _EXPIRE_S = 20.0, 60.0  # the ages at which a stored refusal is renewed, and no longer counts
 _LONGEST_REFUSAL_S = 12 * 3600.0  # a Ready pod that refuses for longer probably never opens that port
+_LOCAL_ONLY = re.compile(r"(?i)--(skip[-_]networking(=(1|on|true))?|bind[-_]address=(127\.[\d.]+|localhost|::1))")
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +90,7 @@ class FirstStarts:
         self._sightings = sightings
         self._has_outage = has_outage
         self._candidates = Memo[list[tuple[Workload, Obj]]]()
+        self._were_ready: set[str] = set()  # a pod's status forgets a readiness of its first seconds
         self.notices: list[Finding] = []
 
     def advance(self) -> bool:
@@ -152,9 +156,13 @@ class FirstStarts:
         now = self._now()
         if sightings.find_reached_run(pod) is not None or uid_of(pod) in sightings.unready_answers:
             return None
-        if _was_never_ready(pod):
+        if is_ready(pod):
+            self._were_ready.add(uid_of(pod))
+        if uid_of(pod) not in self._were_ready and _was_never_ready(pod):
             return record
         if is_probed_over_network(pod) or now - read_creation(pod) > _LONGEST_REFUSAL_S:
+            return None
+        if _listens_elsewhere(pod, find_port(pod, self._cache.list(SERVICE, namespace_of(pod)))):
             return None
         refused_at = max(sightings.refused_at.get(uid_of(pod), 0.0), record.refused_at)
         if abs(now - refused_at) > _EXPIRE_S:
@@ -174,6 +182,15 @@ def _was_never_ready(pod: Obj) -> bool:
     readiness = condition(pod, "Ready")
     changed_at = parse_time(readiness.get("lastTransitionTime"))
     return readiness.get("status") == "False" and changed_at <= max([_read_start(pod), *starts]) + _REPORT_S
+
+
+def _listens_elsewhere(pod: Obj, port: int | None) -> bool:
+    """Return whether the server's options explain why that port refuses."""
+    for server in list_servers(pod):
+        for option in list_server_options(server.spec):
+            if _LOCAL_ONLY.fullmatch(option) or (option.startswith("--port=") and option != f"--port={port}"):
+                return True
+    return False
 
 
 def _is_new_disk(cache: Cache, pod: Obj, name: str, now: float) -> bool:

@@ -160,6 +160,31 @@ def test_a_ready_pod_that_a_policy_may_hide_does_not_wait(world, policies, said)
     assert world.lose_node() == ""
 
 
+@pytest.mark.parametrize(
+    ("option", "hold"),
+    [
+        ("--skip-networking", ""),
+        ("--bind-address=127.0.0.1", ""),
+        ("--port=3307", ""),
+        ("--bind-address=0.0.0.0", "first-start"),
+        (f"--port={PORT}", "first-start"),
+    ],
+)
+def test_a_refusal_that_an_option_explains_is_no_evidence(world, option, hold):
+    world.start({"args": [option]}, is_ready=True)
+    assert world.find_hold() == hold
+
+
+def test_a_pod_that_was_ready_in_its_first_seconds_does_not_wait(world):
+    world.said = Heard.SILENCE
+    world.start(SOCKET_PROBE, for_s=2)
+    world.set_readiness(True)
+    world.pass_time(1)
+    world.set_readiness(False)
+    world.pass_time(10)
+    assert world.find_hold() == ""
+
+
 def test_old_refusals_stop_counting_while_the_node_works(world):
     world.start({}, is_ready=True)
     world.said = Heard.SILENCE
