@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from hamgr.api.codes import TABLES, WORKLOAD
-from hamgr.api.conditions import Condition
+from hamgr.api.conditions import Condition, name_state
 from hamgr.api.part_names import Names
 from hamgr.api.status import CRITICAL, Finding, StatusDoc
 from hamgr.cib.instances import base_of
@@ -47,9 +47,11 @@ def list_risk_conditions(status: StatusDoc) -> Iterator[Condition]:
         if finding.code == "writes-unsafe" and is_told_as_replica(finding, status):
             continue
         if finding.code in AT_RISK:
-            by_key[f"risk/{_CAUSES.get(finding.code, finding.code)}/{base_of(finding.resource)}"].append(finding)
+            subject = base_of(finding.resource) or finding.data.get(WORKLOAD) or name_state(finding.text)
+            by_key[f"risk/{_CAUSES.get(finding.code, finding.code)}/{subject}"].append(finding)
     for key, findings in by_key.items():
-        first, rank = findings[0], _rank(findings)
+        first = findings[0]
+        rank = 1 if all(TABLES in each.data for each in findings) else 2  # it rises when the warning gets worse
         yield Condition(
             key,
             str(rank),
@@ -62,13 +64,6 @@ def list_risk_conditions(status: StatusDoc) -> Iterator[Condition]:
             after_s=LASTS_S,
             rank=rank,
         )
-
-
-def _rank(findings: Sequence[Finding]) -> int:
-    """Return a number that rises when the warning gets worse."""
-    if not findings[0].resource:  # each is about another disk, pair or namespace
-        return len(findings)
-    return 1 if all(TABLES in each.data for each in findings) else 2
 
 
 def _join(findings: Sequence[Finding]) -> str:

@@ -7,9 +7,9 @@ from dataclasses import replace
 from functools import cache
 
 from hamgr.api.codes import SCHEDULE_LOST, SNAPSHOT_FAILED, SNAPSHOT_LATE
-from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition
+from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition, Occasion
 from hamgr.api.incident import seconds, text_of
-from hamgr.api.status import Finding, SnapshotStatus, StatusDoc
+from hamgr.api.status import Finding, SnapshotStatus, StatusDoc, some_of
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import advise_upgrade
@@ -241,7 +241,12 @@ def _state_schedule(workload: str, status: SnapshotStatus, warning: Finding | No
     key = f"snapshot/{workload}"
     if warning is not None:
         task = warning.code.replace("-", "_")
-        return Condition(key, TROUBLE, task, warning.text, workload=workload, code=warning.code)
+        before, _, after = warning.text.partition(workload)
+
+        def describe(occasion: Occasion) -> str:
+            return f"{before}{some_of(occasion.workloads)}{after}" if after else before
+
+        return Condition(key, TROUBLE, task, describe, workload=workload, code=warning.code, cause=before + after)
     if status.newest_at and now - seconds(status.newest_at) < status.every_s:
         text = f"All clear: {workload} has a recent snapshot again"
         return Condition(key, WELL, "snapshot_ok", text, workload=workload)

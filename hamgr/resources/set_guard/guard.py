@@ -276,16 +276,17 @@ class SetGuard(Chore):
             self._foreign_pods.add(uid_of(pod))
             obstacle = _PAUSED if is_paused else _attempt(partial(stop_server, self._kube, pod, claim))
             text = f"{cause}. {obstacle or 'hamgr has stopped it'}. {remedy}"
-            self._report(namespace, server, text, is_repaired=not obstacle)
+            self._report(namespace, server, text, marks.workload, is_repaired=not obstacle)
         elif marks.copy == STALE and not marks.pods:  # an earlier release marked it, and may have allowed this use
-            self._report(namespace, server, f"{cause}. {remedy}", is_repaired=False)
+            self._report(namespace, server, f"{cause}. {remedy}", marks.workload, is_repaired=False)
 
-    def _report(self, namespace: str, subject: str, text: str, *, is_repaired: bool) -> None:
+    def _report(self, namespace: str, subject: str, text: str, workload: str = "", *, is_repaired: bool) -> None:
         before = self._reports.get((namespace, subject))
         if before is None or before[0].text != text:
             self.news.append(("set_overridden", text))
         lasts_s = REPORTED_S if is_repaired else 3 * self.pause_s
-        self._reports[namespace, subject] = Finding("set-overridden", text), self._clock() + lasts_s
+        data = {WORKLOAD: f"{namespace}/{workload}"} if workload else {}
+        self._reports[namespace, subject] = Finding("set-overridden", text, data=data), self._clock() + lasts_s
 
     def _is_due(self, *key: str) -> bool:
         """Return whether it is time for a check that takes requests."""

@@ -1,14 +1,17 @@
 """Each warning sends an alert, or is silent for a reason."""
 
+from types import SimpleNamespace
+
 import pytest
 from fixtures.chat import Chat
 from fixtures.pair_status import DIFFERS, PAIR, STOPPED, show_pair
 
 from hamgr.api.codes import CODES, MOVING, NOTICE, WORKLOAD, YES
-from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.api.status import Finding, SnapshotStatus, StatusDoc, WorkloadStatus
 from hamgr.leader.alerting.etcd import ALL_CLEARS
 from hamgr.leader.alerting.failovers import MISTAKES
 from hamgr.leader.alerting.risks import AT_RISK
+from hamgr.protect.snapshots.keeper import _state_schedule
 
 DB = "default/deployment/db"
 
@@ -120,8 +123,15 @@ def test_a_replica_with_rows_of_its_own_is_one_message_that_warns_before_the_res
 
 
 def test_stray_writes_and_the_replica_that_they_keep_out_are_one_message(leader):
-    findings = Finding("set-overridden", "a second server"), Finding("stray-writes", "rows", data={WORKLOAD: PAIR})
+    findings = [Finding(code, "why", data={WORKLOAD: PAIR}) for code in ("set-overridden", "stray-writes")]
     assert leader.list_tasks(show_pair(STOPPED, findings=findings)) == ["data_at_risk"]
+
+
+@pytest.mark.parametrize("code", ["set-overridden", "set-missing", "namespace-deleted", "disk-doubled"])
+def test_a_risk_without_a_resource_hides_none_of_another_subject(leader, code):
+    (first,) = leader.show(show_pair(findings=[Finding(code, "about a")]))
+    (second,) = leader.show(show_pair(findings=[Finding(code, "about b")]))
+    assert ("about a" in first.text, "about b" in second.text) == (True, True)
 
 
 CUT_OFF = {"state": "receives nothing: it is connecting", "reads": "receives nothing: it is connecting"}
@@ -166,3 +176,17 @@ def test_binary_logs_that_are_large_again_after_a_day_without_trouble_alert_agai
     assert leader.list_tasks(large, show_pair()) == ["binary_logs"]
     leader.time += 86400
     assert leader.list_tasks(show_pair(), large) == ["binary_logs"]
+
+
+def test_schedules_that_fail_for_one_reason_are_one_message():
+    def state(name, why):
+        warning = Finding("snapshot-failed", f"hamgr cannot take snapshots of {name}: {why}", resource=name)
+        return _state_schedule(name, SnapshotStatus(), warning, 0.0)
+
+    watcher = SimpleNamespace(conditions=(state("a/db", "no API"), state("b/db", "no API"), state("c/db", "no class")))
+    chat = Chat(lambda: 0.0, lambda: StatusDoc("c"), lambda: [watcher])
+    chat.look()
+    assert sorted(each.text.partition(" of ")[2] for each in chat.hook.take()) == [
+        "a/db, b/db: no API",
+        "c/db: no class",
+    ]
