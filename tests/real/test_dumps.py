@@ -47,7 +47,6 @@ DATA = (
     "INSERT INTO shop.prices VALUES (1, 1)",
     "UPDATE shop.prices SET v = 2",
     "CREATE FUNCTION shop.one() RETURNS INT RETURN 1",
-    "CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO DO 1",
     "CREATE ROLE reader",
     "CREATE USER app IDENTIFIED BY 'app'",
     "GRANT SELECT ON shop.* TO reader",
@@ -219,6 +218,7 @@ def test_the_same_cron_job_dumps_the_pair_and_uploads_what_is_missing(story):
     assert cluster.dump("converted")[0]
     assert len(story.s3.list_objects("shop-backups")) == 8
     cluster.apply_cron_job(*BUCKET)
+    cluster.query("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO DO 1")  # the replica gets it disabled
     rows = list_acknowledged(story)
     cluster.await_replica()
     story.dumps["pair"] = find_uploaded(cluster.dump("from-replica")[1]), rows
