@@ -120,6 +120,7 @@ class Incident:
     sessions: EndedSessions | None = None  # None: no order to end sessions is on record
     signs: tuple[str, ...] = ()  # the samples on which each node was found lost
     has_fences: bool = False
+    writes_may_have_waited: bool = False  # for a replica that has stopped, in an incident without another outage
 
     @property
     def is_harmless(self) -> bool:

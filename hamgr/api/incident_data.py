@@ -9,7 +9,7 @@ from hamgr.api.incident import Incident, Outage
 from hamgr.api.promotion_verdict import Judgment, Numbered, judge_promotions
 from hamgr.api.scratch_names import is_scratch
 from hamgr.api.status import FenceStatus, some_of
-from hamgr.api.story import Story, interrupts, list_names, read_decision, read_time, stops
+from hamgr.api.story import Story, interrupts, list_names, read_decision, read_time
 
 _OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
 _NO_LOSS = "acknowledged write can have been lost, provided that the server syncs each commit to disk"
@@ -83,8 +83,7 @@ def describe_verdict(workload: str, verdict: DataVerdict) -> str:
 
 
 def _describe_no_outage(story: Story) -> str:
-    """hamgr does not measure how long a primary waits for a replica that has gone."""
-    if any(stops(each) and each.get("role") == "Unpromoted" for each in story.decisions):
+    if story.stops_replica:
         return "No primary was stopped, but its writes may have waited for the replica."
     return "No application was interrupted."
 

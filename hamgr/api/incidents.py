@@ -220,6 +220,7 @@ def _told(story: Story, first: Noted, readings: Sequence[Numbered], stops: Seque
         unmeasured=story.lacks_details,
         signs=tuple(line for noted in story.lost.values() for line in describe_samples(noted.event)),
         has_fences=bool(story.fences),
+        writes_may_have_waited=story.stops_replica and not outages,
     )
 
 

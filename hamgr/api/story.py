@@ -82,6 +82,11 @@ class Story:
         return bool(self.lost or self.ailing or is_stranded) or any(noted.task == "monitor" for noted in self.failures)
 
     @property
+    def stops_replica(self) -> bool:
+        """hamgr does not measure how long a primary waits for a replica that has gone."""
+        return any(stops(each) and each.get("role") == "Unpromoted" for each in self.decisions)
+
+    @property
     def is_trial(self) -> bool:
         """Whether its only lost node was powered off in a trial."""
         return bool(self.lost) and all(noted.event.data.get(TRIAL) for noted in self.lost.values())

@@ -123,6 +123,8 @@ def list_unknown_outages(incident: Incident, doc: StatusDoc) -> Iterator[str]:
         yield "not known for resources in maintenance, which are neither monitored nor recovered"
     if incident.unmeasured:
         yield "unknown: the hamgr of that time did not record outages"
+    if incident.writes_may_have_waited:
+        yield "not measured: writes may have waited for the replica"
 
 
 def _describe_clients(incident: Incident, doc: StatusDoc, zone: tzinfo | None) -> Iterator[str]:
@@ -255,7 +257,8 @@ def describe_gaps(since: float, pages: Sequence[Page], logged_since: str | None,
 def outage_in_short(incident: Incident, *, is_short: bool = False) -> str:
     """The longest outage, as a word or two. is_short: in whole seconds."""
     if not incident.outages:
-        return "not known" if incident.unwatched or incident.unmeasured else "none"
+        is_unknown = incident.unwatched or incident.unmeasured or incident.writes_may_have_waited
+        return "not known" if is_unknown else "none"
     if not incident.over:
         return "not over"
     took = [round_outage(each) if is_short else each.took_s for each in incident.outages if each.took_s is not None]

@@ -145,7 +145,7 @@ def choose_claim(claims: Sequence[str]) -> str:
     if len(claims) > 1:
         raise SnapshotError(
             f"it has several claims ({', '.join(claims)}), whose snapshots would be of different moments. Keep its "
-            "data on one claim, or take dumps"
+            "data on one claim, or take dumps. If each claim has a server of its own, name one, as pvc/NAME"
         )
     return claims[0]
 
