@@ -179,7 +179,7 @@ def test_protect_only_replaces_the_role_of_each_namespace_and_confines_the_relea
         there = [each for each in objects if each["metadata"].get("namespace") == namespace]
         role = one(there, "Role", one(there, "RoleBinding", name)["roleRef"]["name"])
         granted = {resource for rule in role["rules"] for resource in rule["resources"]}
-        assert granted == {"pods", "events", "networkpolicies", "configmaps", *more}
+        assert granted == {"pods", "events", "networkpolicies", "configmaps", "cronjobs", "jobs", *more}
     for name in ("pods", "patches", "snapshots"):
         policy = one(objects, "ValidatingAdmissionPolicy", f"hamgrd-protect-only-{name}")
         assert "'system:serviceaccount:ha:hamgrd'" in policy["spec"]["matchConditions"][0]["expression"]

@@ -14,10 +14,12 @@ from prometheus_client.parser import text_string_to_metric_families
 from hamgr.api.events import Event
 from hamgr.api.status import (
     DiskStatus,
+    DumpStatus,
     FailoverStatus,
     Finding,
     NodeStatus,
     ResourceStatus,
+    SnapshotStatus,
     StatusDoc,
     WorkloadStatus,
     as_dict,
@@ -50,8 +52,10 @@ class Store:
                     failover=FailoverStatus("fencing", since=AT),
                     last_outage_s=24.5,
                     last_outage_ended=AT,
+                    snapshots=SnapshotStatus(3600, 7),
                 ),
             ),
+            dumps=(DumpStatus("default/deployment/shop", "1970-01-01T00:01:00Z", is_uploaded=True),),
         )
         return SimpleNamespace(value=as_dict(document.with_findings((Finding("maintenance", "on"),))))
 
@@ -103,6 +107,8 @@ def test_what_a_leader_records_is_measured() -> None:
     assert found["hamgr_refused_writes_total"] == {("etcd",): 1.0, ("kubernetes",): 0.0}
     assert found["hamgr_config_revision"][()] == 7.0
     assert found["hamgr_protected_last_outage_seconds"] == {("default/deployment/shop",): 24.5}
+    backups = ("hamgr_last_snapshot_seconds", "hamgr_last_dump_seconds", "hamgr_last_dump_uploaded")
+    assert [found[name]["default/deployment/shop",] for name in backups] == [0.0, 60.0, 1.0]
     assert found["hamgr_alerts_total"] == {("mail", "delivered"): 2.0}
 
 

@@ -14,6 +14,7 @@ from hamgr.api.status import CRITICAL, Finding
 from hamgr.cib import history
 from hamgr.cib.ocf import ExecStatus, Ocf
 from hamgr.cli.render.protected import render_short_status
+from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.leader.requests.drills import Drills
 from hamgr.leader.requests.refusal import Refusal
@@ -131,6 +132,8 @@ def test_a_failed_replica_is_reported_but_is_no_outage(pair):
     (message,) = pair.read_chat()
     assert message.startswith(f"WARNING: monitor of the replica of {NAME} on {node} failed")
     assert not read_pages(pair.etcd.values)
+    told = render_short_incident(pair.list_incidents()[-1], pair.read_status())
+    assert ("writes may have waited for the replica" in told, "No workload was interrupted" in told) == (True, False)
 
 
 @pytest.mark.parametrize("role", ["Promoted", "Unpromoted"])
