@@ -115,3 +115,4 @@ def _describe_losses(subject: Subject, source: Source) -> Iterator[str]:
         writes = "Every write since then" if is_same_disk else "Every write that only the present disk has"
         yield f"{writes} is left behind on pv/{name_of(subject.volume)}, which is kept."
     yield "The database's accounts and passwords go back too, so probes and clients need those of that time."
+    yield "Stop your application first, unless it works with the data of that time."

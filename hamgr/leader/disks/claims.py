@@ -198,7 +198,7 @@ class ClaimWatch:
         else:
             code, happened = CLAIM_REPLACED, f"{claim} was deleted, and is back on another disk, which may be empty"
         is_gone = self._catalog.find_object(workload) is None
-        dismiss = f"If that is intended, run `hamgr cleanup {workload}`"
+        dismiss = f"If the deletion was intended, run `hamgr cleanup {workload}`"
         kept = [each.volume for each in record.lost if each.is_kept]
         if not kept:
             text = f"{happened}. Its old disk is NOT kept: PersistentVolume {record.lost[-1].volume} lacked Retain"
