@@ -27,4 +27,6 @@ def test_probes_and_monitors_go_by_the_answer_of_its_node(context, primary, role
     ctx = replace(ctx, interval_ms=1000, peers=(Peer("db:0", 0, "n1", role),))
     result = agent.perform("monitor", ctx)
     assert (result.rc, bool(result.attributes["unreachable-db:0"])) == (serving, True)
-    assert agent.perform("monitor", replace(ctx, answers_locally=lambda *_: False)).rc is failed
+    ctx = replace(ctx, answers_locally=lambda *_: False)
+    assert "as in a crash recovery" in agent.perform("monitor", ctx).reason  # its container has only just started
+    assert agent.perform("monitor", replace(ctx, params={**ctx.params, "failover": "replica"})).rc is failed
