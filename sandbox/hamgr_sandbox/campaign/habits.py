@@ -7,7 +7,7 @@ import itertools
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any
 
 import pymysql
@@ -45,6 +45,7 @@ class Habits:
 
     def __init__(self, locate: Locate) -> None:
         self.changes: list[str] = []
+        self.last_error = ""
         self._locate = locate
         self._seen: dict[str, Any] = {}  # empty while a statement may or may not have taken effect
         self._order: tuple[str, threading.Event] | None = None
@@ -82,8 +83,10 @@ def keep_habits(locate: Locate) -> Iterator[Habits]:
     def repeat() -> None:
         turns = itertools.count(1)
         while not stop.wait(_PACE_S):
-            with suppress(OSError, EOFError, pymysql.MySQLError, subprocess.TimeoutExpired):
+            try:
                 habits.take_turn(next(turns))
+            except (OSError, EOFError, pymysql.MySQLError, subprocess.TimeoutExpired) as error:
+                habits.last_error = str(error)
 
     thread = threading.Thread(target=repeat, name="habits", daemon=True)
     thread.start()

@@ -134,7 +134,7 @@ class TwinPlay(Play):
                 super()._strike_and_judge(row, schedule, client)
                 row.faults[:0] = preparations
                 if not twins.run_once(habits.DROP_COMPUTED, WHOLE_TIMEOUT_S) or not is_served(twin, WHOLE_TIMEOUT_S):
-                    row.findings.append(Finding(STUCK, "the twin does not serve"))
+                    row.findings.append(Finding(STUCK, f"the twin does not serve: {twins.last_error}"))
         finally:
             twin.stop()
         row.outage_s = round(client.sum_outages_s() - before_s[0], 1)
