@@ -27,7 +27,8 @@ COMPUTED_TABLE = "campaign.users"
 ADD_COMPUTED = "ALTER TABLE users ADD IF NOT EXISTS public_id CHAR(36) NOT NULL DEFAULT UUID()"
 """Only the statement is logged, so each server computes its own values."""
 DROP_COMPUTED = "ALTER TABLE users DROP IF EXISTS public_id"
-_DURABLE = ("prices", "next_prices", "settings", "users")
+SWAPPED = ("prices", "next_prices")
+_DURABLE = (*SWAPPED, "settings", "users")
 _PACE_S = 0.5
 _DUMP_S = 5.0
 _HABITS = {  # after how many turns each is repeated
@@ -63,6 +64,7 @@ class Habits:
         address = self._locate()
         with sql_connection(address, ACCOUNT, ACCOUNT) as connection, connection.cursor() as cursor:
             cursor.execute("USE campaign")
+            _finish_swap(cursor)
             found = _read_tables(cursor)
             self.changes += [table for table, rows in self._seen.items() if found[table] != rows]
             self._seen = {}
@@ -95,6 +97,14 @@ def keep_habits(locate: Locate) -> Iterator[Habits]:
     finally:
         stop.set()
         thread.join()
+
+
+def _finish_swap(cursor: pymysql.cursors.Cursor) -> None:
+    """After a power failure, a MariaDB without a binary log can have half of its last RENAME."""
+    cursor.execute("SHOW TABLES")
+    tables = {name for (name,) in cursor.fetchall()}
+    if "old_prices" in tables:
+        cursor.execute(f"RENAME TABLE old_prices TO {'next_prices' if 'prices' in tables else 'prices'}")
 
 
 def _read_tables(cursor: pymysql.cursors.Cursor) -> dict[str, Any]:

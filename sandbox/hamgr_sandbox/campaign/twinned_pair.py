@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 from hamgr.api.status import StatusDoc
+from hamgr.cluster.node_rules import CROWDED
 from hamgr.kube.pods import is_ready, node_of
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign import habits
@@ -112,7 +113,8 @@ class TwinPlay(Play):
 
     def _list_leftovers(self, status: StatusDoc) -> Sequence[object]:
         """A fail count expires by itself, and is judged only by the warning that it causes."""
-        return list_passing_bans(status)
+        # A node that has rejected a pod is tried again only after four minutes.
+        return [ban for ban in list_passing_bans(status) if not (self._pair.is_crowded and CROWDED in ban)]
 
     def _strike_and_judge(self, row: Row, schedule: Schedule, client: Client) -> None:
         harness = self._harness
@@ -147,7 +149,8 @@ class TwinPlay(Play):
         row.findings += [
             Finding(CALLED_DIFFERENT, each.text) for each in alarms if habits.COMPUTED_TABLE not in each.text
         ]
-        for name, changes in (("pair", own.changes), ("twin", twins.changes)):
+        of_twin = [table for table in twins.changes if table not in habits.SWAPPED]  # it has no binary log
+        for name, changes in (("pair", own.changes), ("twin", of_twin)):
             row.findings += [
                 Finding(ROWS_CHANGED, f"the {name} has other rows in {table} than its client saw") for table in changes
             ]
