@@ -57,6 +57,9 @@ if ((distrusts)); then
         "Run SET GLOBAL log_bin_trust_function_creators = 1, or give a pair param.trust_function_creators=true."
 fi
 
+# A replica stops at a role that is granted to CURRENT_USER, so that account is written out.
+me=$(ask "SELECT CONCAT(QUOTE(SUBSTRING_INDEX(CURRENT_USER, '@', 1)), '@',
+    QUOTE(SUBSTRING_INDEX(CURRENT_USER, '@', -1)))" | sed 's/[\\&/]/\\&/g')
 # The server's own accounts stay as they are. Only CREATE USER IF NOT EXISTS may set a password.
 load_accounts() {
     local own="[\`'](root|healthcheck|mariadb\.sys|hamgr_set_admin|hamgr_replica_\w*)[\`']@[\`'][^\`']*[\`']"
@@ -65,6 +68,7 @@ load_accounts() {
         /SQL_MODE=/d
         /^\/\*M!100005 GRANT /s/ TO $own/ TO CURRENT_USER/
         /$own/d
+        s/ TO CURRENT_USER(\(\))?/ TO $me/
         /^GRANT /s/ IDENTIFIED (BY PASSWORD '[^']*'|VIA $method( OR $method)*)//" <"$ACCOUNTS" |
         "${client[@]}" "${server[@]}" --force --init-command="SET sql_mode = 'NO_AUTO_CREATE_USER'" 2>&1 || true
 }

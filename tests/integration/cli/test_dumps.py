@@ -336,3 +336,18 @@ def test_objects_that_need_each_other_are_loaded_and_replaced(tmp_path):
 def test_a_load_overwrites_no_routine(saved, new):
     new.server.sql("CREATE PROCEDURE shop.quoting() DO 1")
     assert "already: shop." in new.run("load", *name_source(saved), succeeds=False)
+
+
+def test_a_replica_follows_the_load_of_accounts_and_roles(saved, s3, tmp_path):
+    accounts = "SELECT user, host, default_role FROM mysql.user ORDER BY user, host"
+    with (
+        run_server(tmp_path / "primary", "new", "--log-bin", "--binlog-format=ROW") as primary,
+        run_server(tmp_path / "replica", "new", "--server-id=2") as replica,
+    ):
+        source = f"master_host = '127.0.0.1', master_port = {primary.port}, master_user = 'root'"
+        replica.sql(f"CHANGE MASTER TO {source}, master_password = 'new'; START SLAVE")
+        Cluster(primary, tmp_path, s3.write_config()).run("load", *name_source(saved))
+        ((position,),) = primary.sql("SELECT @@gtid_binlog_pos")
+        assert replica.sql(f"SELECT MASTER_GTID_WAIT('{position}', 20)") == [(0,)], replica.sql("SHOW SLAVE STATUS")
+        assert replica.sql(accounts) == primary.sql(accounts)
+        assert replica.sql(ROWS, user="report", password="report") == saved.server.sql(ROWS)
