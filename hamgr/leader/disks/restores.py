@@ -56,6 +56,9 @@ class RestoreWatch:
         self._serving: set[str] = set()
         self._stopped_at: dict[str, float] = {}
 
+    def is_about_to_end(self, now: float) -> bool:
+        return any(not each.ended and now - each.began < UNFINISHED_AFTER_S for each in self.records.values())
+
     def find_recorded(self) -> None:
         self.recorded = {
             f"{namespace_of(obj)}/{name_restored_claim(obj) or name_of(obj)}": format_id(

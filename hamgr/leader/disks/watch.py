@@ -29,6 +29,7 @@ from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
 
 KEY = "disks"
+_RESTORING_S = 0.2  # an owner reads the list of outages as soon as the command has ended
 _OF_LOST_DISKS = (CLAIM_LOST, CLAIM_REPLACED, CLAIM_ERASED)
 
 type _Adopted = tuple[Sequence[AdoptedWorkload], Mapping[str, Sequence[Claim]]]
@@ -122,6 +123,7 @@ class DiskWatch(Chore):
         if looks_at_claims:
             self._look_at_claims()
         self._ran_at = self._now()
+        self.pause_s = _RESTORING_S if self._restores.is_about_to_end(self._ran_at) else Chore.pause_s
         if looks_at_space:
             self._space.look(self._subjects, readings, self._now())
         if looks_at_claims or looks_at_space:
