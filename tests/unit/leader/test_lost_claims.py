@@ -104,6 +104,15 @@ def test_a_restore_is_a_warning_after_90_s_whoever_leads_and_hides_no_other(worl
     assert len(world.watch.add_to(stopped).found) == 1
 
 
+def test_a_restore_is_followed_closely_until_it_counts_as_unfinished(world):
+    usual_s = world.watch.pause_s
+    begin_restore(world)
+    world.run(10)
+    assert world.watch.pause_s < usual_s
+    world.run(100)
+    assert world.watch.pause_s == usual_s
+
+
 def test_a_disk_that_nobody_chose_is_critical_during_a_restore_too(world):
     begin_restore(world)
     world.bind("empty")
