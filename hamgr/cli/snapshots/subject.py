@@ -26,7 +26,7 @@ from hamgr.protect.workloads.workload import Workload, parse_reference
 WITHOUT_SERVER = "with `replicas: 0` so that no server starts on an empty disk"
 _ON_ITS_OWN = "hamgr runs its server. Follow docs/reference/backup.md, or release it first"
 _SWAP_OF_A_PAIR = "the command `replicate` or `unreplicate` has begun to replace its claim. Run that command again"
-_PAIR_GUIDE = "it is a pair, which has dumps in place of snapshots. See `hamgr manifest --help`"
+_PAIR_GUIDE = "it is a pair, which has dumps in place of snapshots. See docs/keep-the-data.md"
 
 
 @dataclass(frozen=True, slots=True)

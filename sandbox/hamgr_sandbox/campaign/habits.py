@@ -102,7 +102,7 @@ def keep_habits(locate: Locate) -> Iterator[Habits]:
 def _finish_swap(cursor: pymysql.cursors.Cursor) -> None:
     """After a power failure, a MariaDB without a binary log can have half of its last RENAME."""
     cursor.execute("SHOW TABLES")
-    tables = {name for (name,) in cursor.fetchall()}
+    tables = {row[0] for row in cursor.fetchall()}
     if "old_prices" in tables:
         cursor.execute(f"RENAME TABLE old_prices TO {'next_prices' if 'prices' in tables else 'prices'}")
 

@@ -117,7 +117,7 @@ def test_a_pair_and_several_claims_are_refused_with_the_remedy(world, words):
     assert words == RESTORE or "Keep its data on one claim" in refuse(world, *words)
     world.annotate(DB, **{"hamgr.io/pair": "{}"})
     world.kube.patch_merge(DB, {"spec": {"template": {"spec": {"schedulingGates": [{"name": "hamgr.io/adopted"}]}}}})
-    assert "docs/pair.md" in refuse(world, *words)
+    assert "docs/keep-the-data.md" in refuse(world, *words)
     assert world.list_snapshots() == []
 
 
