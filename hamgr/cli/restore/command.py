@@ -163,8 +163,7 @@ def _find_unconfirmed_source(subject: Subject) -> str:
 
 
 def _has_volume(subject: Subject, source: str) -> bool:
-    is_staying = subject.claim is not None and not is_terminating(subject.claim)
-    return is_staying and subject.volume is not None and source == f"pv/{name_of(subject.volume)}"
+    return subject.keeps_claim and subject.volume is not None and source == f"pv/{name_of(subject.volume)}"
 
 
 def _confirm_earlier_run(kube: Kube, subject: Subject, options: _Options) -> int:
@@ -245,9 +244,9 @@ def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Op
     is_undo = bool(interrupted.replaced) and options.source == f"pv/{interrupted.replaced}"
     record = interrupted.reverse() if is_undo else interrupted
     if record.replaced and find_object(kube, PV, record.replaced) is None:  # it was erased meanwhile
-        is_same = record == interrupted
         record = replace(record, replaced="")
-        interrupted = record if is_same else interrupted
+        if not is_undo:
+            interrupted = record
     volume = find_object(kube, PV, record.volume)
     if options.source in ("", record.source) and volume is not None and not is_terminating(volume):
         if _would_stop_server(subject, record):
@@ -268,7 +267,7 @@ def _take_over(kube: Kube, workload: Workload, interrupted: Record, options: _Op
 
 def _would_stop_server(subject: Subject, record: Record) -> bool:
     """Once the claim is deleted or the server is down, a refusal would save nothing."""
-    if subject.claim is None or is_terminating(subject.claim) or _has_volume(subject, f"pv/{record.volume}"):
+    if not subject.keeps_claim or _has_volume(subject, f"pv/{record.volume}"):
         return False
     return any(map(is_ready, subject.workload.pods))
 

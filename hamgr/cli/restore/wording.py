@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from hamgr.cli.restore.record import Record, name_staging_claim
 from hamgr.cli.snapshots.subject import Subject, find_claim_template, find_object, has_pod_for
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of
+from hamgr.kube.objects import PV, annotations_of, name_of
 from hamgr.kube.occupants import parse_amount
 from hamgr.kube.reclaim import is_retained
 
@@ -21,7 +21,7 @@ def describe_resumption(subject: Subject, interrupted: Record, record: Record) -
     """record: the interrupted one, or its reverse."""
     yield f"The restore of {subject.id} from {interrupted.source} was interrupted."
     present = name_of(subject.volume) if subject.volume else ""
-    if present == record.volume and subject.claim is not None and not is_terminating(subject.claim):
+    if present == record.volume and subject.keeps_claim:
         yield f"Claim {subject.claim_name} has pv/{present}, and keeps it. A server that runs is not restarted."
     elif record != interrupted:
         yield f"Claim {subject.claim_name} gets {record.source} back. The server restarts for that."

@@ -14,7 +14,7 @@ from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NODE, PV, PVC, STATEFUL_SET, Kind, Obj, listed_in, name_of
+from hamgr.kube.objects import NODE, PV, PVC, STATEFUL_SET, Kind, Obj, is_terminating, listed_in, name_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.reclaim import is_being_restored
 from hamgr.kube.snapshots import NO_SNAPSHOT_API, find_snapshot_kind
@@ -37,6 +37,11 @@ class Subject:
     claim_name: str
     claim: Obj | None
     volume: Obj | None
+
+    @property
+    def keeps_claim(self) -> bool:
+        """Whether its claim exists, and is not being deleted."""
+        return self.claim is not None and not is_terminating(self.claim)
 
     @property
     def id(self) -> str:

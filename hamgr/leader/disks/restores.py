@@ -56,7 +56,8 @@ class RestoreWatch:
         self._serving: set[str] = set()
         self._stopped_at: dict[str, float] = {}
 
-    def is_about_to_end(self, now: float) -> bool:
+    def has_recent_restore(self, now: float) -> bool:
+        """Return whether a restore is under way that does not count as unfinished yet."""
         return any(not each.ended and now - each.began < UNFINISHED_AFTER_S for each in self.records.values())
 
     def find_recorded(self) -> None:

@@ -123,7 +123,7 @@ class DiskWatch(Chore):
         if looks_at_claims:
             self._look_at_claims()
         self._ran_at = self._now()
-        self.pause_s = _RESTORING_S if self._restores.is_about_to_end(self._ran_at) else Chore.pause_s
+        self.pause_s = _RESTORING_S if self._restores.has_recent_restore(self._ran_at) else Chore.pause_s
         if looks_at_space:
             self._space.look(self._subjects, readings, self._now())
         if looks_at_claims or looks_at_space:

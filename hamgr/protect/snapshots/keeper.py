@@ -244,7 +244,7 @@ def _state_schedule(workload: str, status: SnapshotStatus, warning: Finding | No
         before, _, after = warning.text.partition(workload)
 
         def describe(occasion: Occasion) -> str:
-            return f"{before}{some_of(occasion.workloads)}{after}" if after else before
+            return f"{before}{some_of(occasion.workloads)}{after}"
 
         return Condition(key, TROUBLE, task, describe, workload=workload, code=warning.code, cause=before + after)
     if status.newest_at and now - seconds(status.newest_at) < status.every_s:

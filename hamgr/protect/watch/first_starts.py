@@ -162,7 +162,7 @@ class FirstStarts:
             return record
         if is_probed_over_network(pod) or now - read_creation(pod) > _LONGEST_REFUSAL_S:
             return None
-        if _listens_elsewhere(pod, find_port(pod, self._cache.list(SERVICE, namespace_of(pod)))):
+        if _listens_elsewhere(self._cache, pod):
             return None
         refused_at = max(sightings.refused_at.get(uid_of(pod), 0.0), record.refused_at)
         if abs(now - refused_at) > _EXPIRE_S:
@@ -184,13 +184,13 @@ def _was_never_ready(pod: Obj) -> bool:
     return readiness.get("status") == "False" and changed_at <= max([_read_start(pod), *starts]) + _REPORT_S
 
 
-def _listens_elsewhere(pod: Obj, port: int | None) -> bool:
-    """Return whether the server's options explain why that port refuses."""
-    for server in list_servers(pod):
-        for option in list_server_options(server.spec):
-            if _LOCAL_ONLY.fullmatch(option) or (option.startswith("--port=") and option != f"--port={port}"):
-                return True
-    return False
+def _listens_elsewhere(cache: Cache, pod: Obj) -> bool:
+    """Return whether the server's options explain why the port that hamgr dials refuses."""
+    options = [option for server in list_servers(pod) for option in list_server_options(server.spec)]
+    if any(map(_LOCAL_ONLY.fullmatch, options)):
+        return True
+    ports = {option.removeprefix("--port=") for option in options if option.startswith("--port=")}
+    return bool(ports) and ports != {str(find_port(pod, cache.list(SERVICE, namespace_of(pod))))}
 
 
 def _is_new_disk(cache: Cache, pod: Obj, name: str, now: float) -> bool:
