@@ -64,7 +64,8 @@ class Habits:
         address = self._locate()
         with sql_connection(address, ACCOUNT, ACCOUNT) as connection, connection.cursor() as cursor:
             cursor.execute("USE campaign")
-            _finish_swap(cursor)
+            if _finish_swap(cursor):
+                self.changes += SWAPPED
             found = _read_tables(cursor)
             self.changes += [table for table, rows in self._seen.items() if found[table] != rows]
             self._seen = {}
@@ -99,12 +100,14 @@ def keep_habits(locate: Locate) -> Iterator[Habits]:
         thread.join()
 
 
-def _finish_swap(cursor: pymysql.cursors.Cursor) -> None:
-    """After a power failure, a MariaDB without a binary log can have half of its last RENAME."""
+def _finish_swap(cursor: pymysql.cursors.Cursor) -> bool:
+    """Return whether half of the last RENAME was left, as after a power failure of a MariaDB without a binary log."""
     cursor.execute("SHOW TABLES")
     tables = {row[0] for row in cursor.fetchall()}
-    if "old_prices" in tables:
-        cursor.execute(f"RENAME TABLE old_prices TO {'next_prices' if 'prices' in tables else 'prices'}")
+    if "old_prices" not in tables:
+        return False
+    cursor.execute(f"RENAME TABLE old_prices TO {'next_prices' if 'prices' in tables else 'prices'}")
+    return True
 
 
 def _read_tables(cursor: pymysql.cursors.Cursor) -> dict[str, Any]:

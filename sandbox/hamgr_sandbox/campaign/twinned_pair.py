@@ -107,6 +107,7 @@ class TwinPlay(Play):
         self._pair = harness.application
         self._habits: habits.Habits | None = None
         self._closed = ""
+        self._full: set[str] = set()  # the nodes that were full in this sandbox
 
     def _tidy_up(self, *, orders: bool = True) -> None:
         del orders
@@ -114,7 +115,8 @@ class TwinPlay(Play):
     def _list_leftovers(self, status: StatusDoc) -> Sequence[object]:
         """A fail count expires by itself, and is judged only by the warning that it causes."""
         # A node that has rejected a pod is tried again only after four minutes.
-        return [ban for ban in list_passing_bans(status) if not (self._pair.is_crowded and CROWDED in ban)]
+        rejections = {str(ban) for ban in status.bans if ban.node in self._full and CROWDED in str(ban)}
+        return [ban for ban in list_passing_bans(status) if ban not in rejections]
 
     def _strike_and_judge(self, row: Row, schedule: Schedule, client: Client) -> None:
         harness = self._harness
@@ -162,6 +164,8 @@ class TwinPlay(Play):
             self._closed = min(set(NODES) - set(map(node_of, filter(is_ready, self._harness.pods()))))
             closure = list(Closure)[seed % len(Closure)]
             close_node(self._harness, self._closed, closure)
+            if closure is Closure.FULL:
+                self._full.add(self._closed)
             done.append(f"{self._closed} is {closure}")
         # A switchover and `failover: replica` can change these values.
         if self._pair.keeps_computed_values and all(fault.kind is not Kind.SWITCHOVER for fault in schedule.faults):
