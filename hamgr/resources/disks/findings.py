@@ -95,10 +95,13 @@ def missing_workloads(
     """Workloads that are to lend their template and do not exist: nothing else tells before the next start."""
     for resource, source in lenders.items():
         if source in missing:
+            owner = names.find_owner(resource)
+            stop = f"To stop it for good: `hamgr release {source[1]} -n {source[0]}`"
+            if owner is not None and owner.is_pair:
+                stop = "Apply the pair's manifest again, with `replicas: 0`"
             text = (
                 f"{source[1]} in namespace {source[0]}, whose template {_name_user(resource, names)} uses, does not "
-                f"exist: {names.briefly(resource)} can neither start nor fail over until it is applied. To stop it for "
-                f"good: `hamgr release {source[1]} -n {source[0]}`"
+                f"exist: {names.briefly(resource)} can neither start nor fail over until it is applied. {stop}"
             )
             yield Finding("missing-workload", text, resource=resource)
 

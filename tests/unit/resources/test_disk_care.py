@@ -281,6 +281,41 @@ def test_nor_is_a_node_emptied_on_which_one_would() -> None:
         handlers.carry_out(Request("2", "standby", body, "me", 0.0))
 
 
+def test_nothing_is_restarted_on_a_claim_that_is_being_deleted() -> None:
+    objects = Objects()
+    world = settled(objects)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
+    objects.claim["metadata"]["deletionTimestamp"] = "2027-01-10T08:00:00Z"
+    for resource in ("database", "disk", "db"):
+        with pytest.raises(Refusal, match=f"cannot restart {resource}: claim default/data is being deleted"):
+            handlers.carry_out(Request("1", "restart", {"resource": resource}, "me", 0.0))
+    assert not world.cluster_state.overrides.resources
+    handlers.carry_out(Request("2", "restart", {"resource": "web"}, "me", 0.0))
+
+
+def test_no_instance_of_a_set_is_restarted_or_reseeded_on_a_claim_that_is_being_deleted() -> None:
+    text = """\
+cluster: test
+nodes: [n1, n2, n3]
+fencing: {levels: [volume]}
+resources:
+  - clone: set
+    meta: {globally-unique: true, clone-max: 2, clone-node-max: 1}
+    of: {id: disk, agent: volume, params: {claim: "data-{instance}"}}
+"""
+    objects = Objects()
+    world = World.at_rest(text, cache=objects)
+    handlers = supply(RequestHandlers, world.parts, world.leader, None, None)
+    deleted = make_bound_claim("data-1", "pv-2")
+    deleted["metadata"]["deletionTimestamp"] = "2027-01-10T08:00:00Z"
+    get = objects.get
+    objects.get = lambda kind, name, namespace="": deleted if name == "data-1" else get(kind, name, namespace)
+    for kind, body in (("restart", {"resource": "set"}), ("reseed", {"instance": "disk:1"})):
+        with pytest.raises(Refusal, match=f"cannot {kind} .*: claim default/data-1 is being deleted"):
+            handlers.carry_out(Request("1", kind, body, "me", 0.0))
+    handlers.carry_out(Request("2", "reseed", {"instance": "disk:0"}, "me", 0.0))
+
+
 def test_nor_is_anything_restarted_that_could_not_start_beside_it() -> None:
     objects = Objects()
     world = settled(objects)

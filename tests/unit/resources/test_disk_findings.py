@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 from fixtures.leader_world import REGISTRY, SPECS
 
-from hamgr.api.status import CRITICAL, WARNING
+from hamgr.api.part_names import Names
+from hamgr.api.status import CRITICAL, WARNING, AdoptedWorkload
 from hamgr.cib.model import Cib
 from hamgr.cluster.disk_findings import attached_twice, doubled_disks, reclaim_policies
 from hamgr.clusterfile.load import load_yaml
@@ -80,6 +81,13 @@ def test_a_workload_that_is_gone_is_told_before_a_failover_needs_its_template() 
     source = ("default", "deployment/db")
     (found,) = missing_workloads({"db": source, "web": ("default", "deployment/web")}, {source})
     assert "does not exist: db can neither start nor fail over" in found.text
+
+
+def test_the_owner_of_a_pair_whose_workload_is_gone_is_not_told_to_release_it() -> None:
+    source = ("default", "deployment/db")
+    names = Names((AdoptedWorkload("default/deployment/db", "db-set", "db", is_pair=True),))
+    (found,) = missing_workloads({"db:0": source}, {source}, names)
+    assert found.text.endswith("Apply the pair's manifest again, with `replicas: 0`")
 
 
 def test_nobody_is_told_to_scale_down_what_deletes_its_claims_then() -> None:
