@@ -10,7 +10,7 @@ from pathlib import Path
 from setuptools import setup
 from setuptools.command.build_py import build_py
 
-NEXT_RELEASE = "0.9.0"
+NEXT_RELEASE = "0.10.0"
 ROOT = Path(__file__).parent
 STAMP = ROOT / "hamgr/version.py"
 ARCHIVED = "$Format:%ct %H$"  # `git archive` fills this in

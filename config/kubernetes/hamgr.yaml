@@ -317,7 +317,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -333,7 +333,7 @@ spec:
       labels:
         app.kubernetes.io/name: hamgr
         app.kubernetes.io/instance: hamgr
-        app.kubernetes.io/version: "0.9.0"
+        app.kubernetes.io/version: "0.10.0"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
@@ -364,7 +364,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "hamgr:0.9.0"
+          image: "hamgr:0.10.0"
           imagePullPolicy: IfNotPresent
           # For the doctor, which quotes why a container has crashed.
           terminationMessagePolicy: FallbackToLogsOnError
@@ -431,7 +431,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
 value: 1000000000
 preemptionPolicy: Never
@@ -446,7 +446,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   scopeSelector:
@@ -462,7 +462,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-status-main], verbs: [get]}
@@ -749,7 +749,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/managed-by: Helm
 data:
   hamgrd.yaml: |

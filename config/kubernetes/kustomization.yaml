@@ -9,7 +9,7 @@ resources:
 images:
   - name: hamgr
     newName: hamgr            # REPOSITORY/hamgr, built from the Containerfile
-    newTag: 0.9.0
+    newTag: 0.10.0
 patches:
   - target: {kind: ConfigMap, name: hamgr}
     patch: |-
