@@ -32,6 +32,8 @@ def update(stored, change):
     return stored
 """
 _RECORD = """
+from hamgr.resources.executor.reads import WAITS_FOR_ROUTING
+
 guessed = update({}, lambda now: now.presumed(1, {0, 1}))
 promoted = update({}, lambda now: now.promoted(0, "db:0 has just been promoted", disk="disk-0").following(1))
 records = {
@@ -40,7 +42,7 @@ records = {
     "alone": promoted,
     "in-sync": update(dict(promoted), lambda now: replace(now, alone="")),
 }
-print(json.dumps({"records": records, "reads-after-demotion": sets.WAITS_FOR_ROUTING}))
+print(json.dumps({"records": records, "reads-after-demotion": WAITS_FOR_ROUTING}))
 """
 
 

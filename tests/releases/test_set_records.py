@@ -42,12 +42,14 @@ def reworded(monkeypatch):
         ("in-sync", False, False, 0),
     ],
 )
-def test_a_stored_record_keeps_its_meaning_and_all_its_keys(name, is_alone, is_guess, primary):
-    rewritten = from_json(RECORDS[name]).to_json()
-    for stored in (RECORDS[name], rewritten):
+@pytest.mark.parametrize("recording", sorted(HERE.glob("*/sets.json")), ids=lambda path: path.parent.name)
+def test_a_stored_record_keeps_its_meaning_and_all_its_keys(recording, name, is_alone, is_guess, primary):
+    released = json.loads(recording.read_text())["records"][name]
+    rewritten = from_json(released).to_json()
+    for stored in (released, rewritten):
         record = from_json(stored)
         assert (bool(record.alone), record.is_guess, read_primary(stored)) == (is_alone, is_guess, primary)
-    assert {key: rewritten[key] for key in RECORDS[name]} == RECORDS[name]
+    assert {key: rewritten[key] for key in released} == released
 
 
 def test_people_get_todays_wording_of_a_stored_guess():
