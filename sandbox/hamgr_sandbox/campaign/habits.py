@@ -27,8 +27,7 @@ COMPUTED_TABLE = "campaign.users"
 ADD_COMPUTED = "ALTER TABLE users ADD IF NOT EXISTS public_id CHAR(36) NOT NULL DEFAULT UUID()"
 """Only the statement is logged, so each server computes its own values."""
 DROP_COMPUTED = "ALTER TABLE users DROP IF EXISTS public_id"
-SWAPPED = ("prices", "next_prices")
-_DURABLE = (*SWAPPED, "settings", "users")
+_DURABLE = ("prices", "next_prices", "settings", "users")
 _PACE_S = 0.5
 _DUMP_S = 5.0
 _HABITS = {  # after how many turns each is repeated
@@ -64,8 +63,6 @@ class Habits:
         address = self._locate()
         with sql_connection(address, ACCOUNT, ACCOUNT) as connection, connection.cursor() as cursor:
             cursor.execute("USE campaign")
-            if _finish_swap(cursor):
-                self.changes += SWAPPED
             found = _read_tables(cursor)
             self.changes += [table for table, rows in self._seen.items() if found[table] != rows]
             self._seen = {}
@@ -98,16 +95,6 @@ def keep_habits(locate: Locate) -> Iterator[Habits]:
     finally:
         stop.set()
         thread.join()
-
-
-def _finish_swap(cursor: pymysql.cursors.Cursor) -> bool:
-    """Return whether half of the last RENAME was left, as after a power failure of a MariaDB without a binary log."""
-    cursor.execute("SHOW TABLES")
-    tables = {row[0] for row in cursor.fetchall()}
-    if "old_prices" not in tables:
-        return False
-    cursor.execute(f"RENAME TABLE old_prices TO {'next_prices' if 'prices' in tables else 'prices'}")
-    return True
 
 
 def _read_tables(cursor: pymysql.cursors.Cursor) -> dict[str, Any]:

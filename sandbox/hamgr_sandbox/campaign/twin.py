@@ -17,6 +17,8 @@ from hamgr_sandbox.examples import PROTECTED, example_objects
 
 TWIN = "twin"
 _CLAIM = f"{TWIN}-data"
+# Without it, a power failure can destroy the tables that the clients have just swapped (docs/risks.md).
+_BINARY_LOG = ("--log-bin=twin-bin", "--sync-binlog=1")
 _MOVE_S = 90.0
 _LOOK_S = 0.25
 
@@ -36,6 +38,7 @@ def list_twin_objects() -> Iterator[tuple[str, dict[str, Any]]]:
         if obj["kind"] == DEPLOYMENT.name:
             obj["metadata"] = {"name": TWIN, "labels": {"hamgr.io/protect": "true"}}
             obj["spec"]["replicas"] = 1
+            obj["spec"]["template"]["spec"]["containers"][0]["args"] = list(_BINARY_LOG)
         elif obj["kind"] == "Service":
             obj["metadata"] = {"name": TWIN}
             obj["spec"] = {"type": "LoadBalancer", "selector": {"app": TWIN}, "ports": [{"port": 3306}]}

@@ -151,8 +151,7 @@ class TwinPlay(Play):
         row.findings += [
             Finding(CALLED_DIFFERENT, each.text) for each in alarms if habits.COMPUTED_TABLE not in each.text
         ]
-        of_twin = [table for table in twins.changes if table not in habits.SWAPPED]  # it has no binary log
-        for name, changes in (("pair", own.changes), ("twin", of_twin)):
+        for name, changes in (("pair", own.changes), ("twin", twins.changes)):
             row.findings += [
                 Finding(ROWS_CHANGED, f"the {name} has other rows in {table} than its client saw") for table in changes
             ]
