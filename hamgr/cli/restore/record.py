@@ -1,6 +1,7 @@
 """What a restore writes on its workload before it stops the server, so that any later run can finish it. Pure."""
 
 import json
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 
@@ -65,17 +66,25 @@ def read_record(workload: Obj) -> Record | None:
                 "volume": str(volume),
                 "replaced": str(replaced),
                 "claim": {
-                    "metadata": {"name": str()},
+                    "metadata": {"name": str()} as metadata,
                     "spec": {"resources": {"requests": {"storage": str()}}},
                 } as claim,
                 "replicas": int(replicas),
                 **more,
-            } if volume:
+            } if volume and _has_valid_types(metadata):
                 return Record(source, volume, replaced, dict(claim), replicas, bool(more.get("is_undo")))
     raise SnapshotError(
         f"its annotation {ANNOTATION_RESTORE} is damaged. Check which volume its claim has, then remove the "
         "annotation and scale it up"
     )
+
+
+def _has_valid_types(metadata: Mapping[object, object]) -> bool:
+    """Check the optional fields that `copy_claim` keeps."""
+    maps = (metadata.get(key) or {} for key in ("labels", "annotations"))
+    lists = (metadata.get(key) or [] for key in ("ownerReferences", "managedFields"))
+    has_maps = all(isinstance(each, dict) and all(isinstance(value, str) for value in each.values()) for each in maps)
+    return has_maps and all(isinstance(each, list) and all(isinstance(item, dict) for item in each) for each in lists)
 
 
 def name_staging_claim(claim: str) -> str:

@@ -233,6 +233,16 @@ def test_a_damaged_record_is_named(world, damage):
     assert "is damaged" in refuse(world)
 
 
+@pytest.mark.parametrize(
+    "damage",
+    [{"labels": 5}, {"annotations": ["a"]}, {"labels": {"a": 1}}, {"managedFields": "a"}, {"ownerReferences": [1]}],
+)
+def test_a_record_with_mistyped_metadata_is_damaged(world, damage):
+    claim = copy_claim(world.kube.get(CLAIM))
+    record_restore(world, claim=claim | {"metadata": claim["metadata"] | damage})
+    assert "is damaged" in refuse(world, "restore", "deployment/db", "--dry-run")
+
+
 def test_the_question_says_that_passwords_go_back(world):
     assert "accounts and passwords go back" in world.run(*RESTORE, "--dry-run")[1]
 
