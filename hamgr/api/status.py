@@ -118,6 +118,7 @@ class SnapshotStatus:
     newest: str = ""
     newest_at: str | None = None
     tested_at: str | None = None  # when a server last started on any of them
+    awaits_first: bool = False  # its claim is known to have no ready snapshot, of an earlier disk either
 
 
 @dataclass(frozen=True, slots=True)

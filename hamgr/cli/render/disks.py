@@ -42,7 +42,7 @@ def summarize_snapshots(status: StatusDoc) -> dict[str, str]:
     ages = {}
     for workload in status.protected:
         if workload.snapshots is not None:
-            ages[workload.id] = "none of this disk"
+            ages[workload.id] = "none yet" if workload.snapshots.awaits_first else "none of this disk"
             if workload.snapshots.newest_at:
                 ages[workload.id] = _format_age(workload.snapshots.newest_at, status)
     return ages

@@ -231,7 +231,7 @@ class SnapshotKeeper(Chore):
 def _summarize(schedule: Schedule, snapshots: Sequence[Snapshot], volume: str) -> SnapshotStatus:
     ready = sort_newest_first(each for each in snapshots if each.is_ready and each.volume == volume)
     if not ready:
-        return SnapshotStatus(schedule.every_s, schedule.keep)
+        return SnapshotStatus(schedule.every_s, schedule.keep, awaits_first=not any(e.is_ready for e in snapshots))
     tested_at = max(each.tested for each in ready) or None
     return SnapshotStatus(schedule.every_s, schedule.keep, ready[0].name, text_of(ready[0].taken_at), tested_at)
 

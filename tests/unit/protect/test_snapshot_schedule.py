@@ -6,8 +6,11 @@ from fixtures.snapshot_world import DB, open_world
 from hamgr_sandbox.snapshotter import CLASSES, SNAPSHOT_CLASS
 
 from hamgr.api.incident import text_of
+from hamgr.api.status import StatusDoc, WorkloadStatus
+from hamgr.cli.render.disks import summarize_snapshots
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import name_of, uid_of
+from hamgr.protect.snapshots.keeper import _summarize
 from hamgr.protect.snapshots.schedule import Schedule, explain_delay, is_due, list_expired, select_scheduled
 from hamgr.protect.snapshots.snapshot import Snapshot
 
@@ -49,6 +52,24 @@ def test_failed_snapshots_do_not_pile_up():
     failed = [make_snapshot(day, "failed") for day in (3, 2, 1)]
     assert is_due(Schedule(DAY), failed[1:], 9 * DAY)
     assert not is_due(Schedule(DAY), failed, 9 * DAY)
+
+
+@pytest.mark.parametrize(
+    ("snapshots", "cell"),
+    [
+        ([], "none yet"),
+        ([make_snapshot(1, "pending")], "none yet"),
+        ([make_snapshot(1, volume="old")], "none of this disk"),
+    ],
+)
+def test_the_status_tells_a_new_schedule_from_a_new_disk(snapshots, cell):
+    workload = WorkloadStatus(WORKLOAD, snapshots=_summarize(Schedule(DAY), snapshots, "present"))
+    assert summarize_snapshots(StatusDoc("main", protected=(workload,))) == {WORKLOAD: cell}
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("9", 9), ("9" * 5000, None), ("²", None)])
+def test_a_tests_duration_is_a_short_number(text, seconds):
+    assert Snapshot({"metadata": {"annotations": {"hamgr.io/test-seconds": text}}}).test_seconds == seconds
 
 
 def test_a_first_snapshot_may_take_hours():
