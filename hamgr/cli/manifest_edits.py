@@ -2,6 +2,7 @@
 
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE
+from hamgr.kube.server_container import find_server_container
 from hamgr.resources.adoption.pairing import HIDE_SAVED
 from hamgr.resources.adoption.workload import Workload
 
@@ -13,4 +14,9 @@ def explain_single_manifest(workload: Workload, *, is_adopted: bool) -> str:
     danger = "" if is_adopted else " Otherwise applying it stops the database."
     if find_manager(workload.obj) == "Helm":
         return f"Keep hamgr's post-renderer in each `helm upgrade`. If you edited the chart for the pair, {edits}."
-    return f"In your manifest, {edits}.{danger} If the server has `args` there, add {HIDE_SAVED}."
+    text = f"In your manifest, {edits}.{danger}"
+    # Applying a manifest replaces the live arguments only if it has some itself.
+    server = find_server_container(workload.template_with_claims["spec"]) or {}
+    if any(each != HIDE_SAVED for each in server.get("args") or ()):
+        text += f" Add {HIDE_SAVED} to the server's `args`, or it lists that directory as a database."
+    return text

@@ -25,7 +25,7 @@ dump() { mariadb-dump "${login[@]}" "${server[@]}" "$@"; }
 
 # A default of NEXTVAL can be loaded only after its sequence, and not under LOCK TABLES.
 options=(--routines --events --skip-add-locks)
-own=(mysql sys hamgr information_schema performance_schema '#mysql50#lost+found')
+own=(mysql sys hamgr information_schema performance_schema '#mysql50#lost+found' '#mysql50#hamgr-saved')
 names=$(ask "SELECT HEX(schema_name) FROM information_schema.schemata
     WHERE BINARY schema_name NOT IN ($(printf "'%s'," "${own[@]}") '.') ORDER BY schema_name NOT IN
     (SELECT table_schema FROM information_schema.tables WHERE table_type = 'SEQUENCE'), schema_name")

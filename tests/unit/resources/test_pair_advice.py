@@ -1,12 +1,15 @@
 """What `replicate` and `unreplicate` tell the owner about the manifest, Helm and the binary log."""
 
 import pytest
+from fixtures.adopted_site import make_workload
 from fixtures.mode_world import World
 
 from hamgr.api.requests import Diagnosis, SingleServer
 from hamgr.api.status import Finding
 from hamgr.cli import replicate
+from hamgr.cli.manifest_edits import explain_single_manifest
 from hamgr.kube.objects import DEPLOYMENT, SERVICE
+from hamgr.resources.adoption.pairing import HIDE_SAVED
 
 HELM = {"meta.helm.sh/release-name": "db"}
 
@@ -23,6 +26,13 @@ def test_unreplicate_ends_with_the_edits_that_match_the_live_objects(past, repli
     assert world.read(DEPLOYMENT, "db")["spec"]["replicas"] == replicas
     assert "remove `hamgr.io/role: active`" in last
     assert "hamgr.io/role" not in world.read(SERVICE, "db")["spec"]["selector"]
+
+
+@pytest.mark.parametrize(("args", "is_advised"), [([], False), ([HIDE_SAVED], False), (["--max-connections=9"], True)])
+def test_only_a_manifest_with_arguments_needs_one_more(args, is_advised):
+    workload = make_workload()
+    workload.pod_spec["containers"][0]["args"] = args
+    assert (HIDE_SAVED in explain_single_manifest(workload, is_adopted=False)) == is_advised
 
 
 def test_unreplicate_ends_with_the_post_renderer_for_a_helm_release():
