@@ -187,5 +187,6 @@ def _usage(error: click.ClickException) -> str:
 
 def complain(message: str, code: int, before: str = "") -> int:
     """One sentence on stderr; returns the exit code."""
-    click.echo(escape_foreign_controls(f"{before}hamgr: {message}"), err=True)
+    with guard_terminal():
+        click.echo(escape_foreign_controls(f"{before}hamgr: {message}"), err=True)
     return code

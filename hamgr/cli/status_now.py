@@ -18,6 +18,7 @@ from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.cli.screen import find_width, fitted, wants_short_form
+from hamgr.cli.terminal import guard_terminal
 from hamgr.store.glance import glance
 from hamgr.store.upgrade import parse_status
 lazy from hamgr.store.config import StoreConfig
@@ -42,7 +43,8 @@ def at_once(options: Sequence[str]) -> int | None:
     except Exception:  # noqa: BLE001 - whatever it is, the command itself meets it again, and says what it is
         return None
     try:
-        print(text, flush=True)
+        with guard_terminal():
+            print(text, flush=True)
     except BrokenPipeError:  # `hamgr status | head -1`
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return code
