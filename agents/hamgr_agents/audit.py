@@ -36,12 +36,14 @@ _REQUIRED = {"binlog_format": "ROW", "gtid_strict_mode": "ON", "slave_exec_mode"
 @dataclass(frozen=True, slots=True)
 class Findings:
     """risks: how acknowledged writes can be lost. notes: what else the operator should know.
-    problems: other warnings. tables: the digests of those that one of the risks is about."""
+    problems: other warnings. tables: the digests of those that one of the risks is about.
+    progress: how far a comparison has come, if there is nothing to do about it."""
 
     risks: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
     tables: str = ""
+    progress: str = ""
 
     def __add__(self, other: Findings) -> Findings:
         return Findings(
@@ -49,6 +51,7 @@ class Findings:
             self.notes + other.notes,
             self.problems + other.problems,
             self.tables or other.tables,
+            self.progress or other.progress,
         )
 
     def report_risks(self, instance: str) -> dict[str, str | None]:

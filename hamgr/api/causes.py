@@ -6,7 +6,7 @@ Verdicts, metrics and JSON keep using the findings themselves.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from hamgr.api.codes import NO
+from hamgr.api.codes import NO, look_up
 from hamgr.api.healing import is_second_failover
 from hamgr.api.status import CRITICAL, Finding, StatusDoc, some_of
 from hamgr.api.verdict import Verdicts, is_obstacle, judge
@@ -35,8 +35,17 @@ def _select_current(status: StatusDoc) -> list[Finding]:
     verdicts = Verdicts(status)
     reasons = {each.id: verdicts.judge_workload(each).reasons for each in status.protected if each.id in down}
     found = (each for each in status.found if not is_second_failover(status, each))
-    found = (each for each in found if not _is_idle_leaders_doubt(status, each))
+    found = (each for each in found if not (_is_idle_leaders_doubt(status, each) or repeats_server(status, each)))
     return [each for each in found if not each.cause or each in reasons.get(each.resource, (each,))]
+
+
+def repeats_server(status: StatusDoc, finding: Finding) -> bool:
+    """Return whether the finding says that a workload's Service cannot fail over, and its server cannot either."""
+    if finding.code != "no-failover" or (owner := status.find_owner(finding.resource)) is None:
+        return False
+    services = {*owner.services, *owner.read_services}
+    others = (each for each in status.found if each.resource.partition(":")[0] in owner.parts - services)
+    return finding.resource in services and any(look_up(each.code).answer == NO for each in others)
 
 
 def _is_idle_leaders_doubt(status: StatusDoc, finding: Finding) -> bool:

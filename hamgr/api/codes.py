@@ -41,6 +41,7 @@ BRIEF = "brief"  # its text without what the short forms of the commands leave o
 CORDONED = "cordoned"  # the node whose uncordoning is its remedy
 CBS_VOLUME = "cbs-volume"  # the PersistentVolume that has to become a CSI volume
 FENCE, NOT_BEGUN = "fence", "not-begun"  # that value: no fence of its node has begun
+AWAITED = "awaited"  # another value of `FENCE`: no attempt to fence its node has failed
 REMEDY, PATCH, MANIFEST = "remedy", "patch", "manifest"  # it offers a patch: to apply, or for a tool such as Helm
 TABLES = "tables"  # the digests of the tables that are its only cause
 WORKLOAD = "workload"  # that it is about, if it names no resource

@@ -19,6 +19,7 @@ from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cli.switching import switch
+from hamgr.cli.typed_workload import remember_typed
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.state import SETS
@@ -105,4 +106,6 @@ class StoreLeader:
         return ask_through(self.store, Diagnose(text), DIAGNOSIS_S)
 
     def switch_over(self, order: Switchover) -> None:
+        if owner := published(self.store).find_owner(order.resource):
+            remember_typed(owner)
         switch(self.store, order, TEXT)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from hamgr.api.codes import FENCE, NOT_BEGUN
+from hamgr.api.codes import AWAITED, FENCE, NOT_BEGUN
 from hamgr.api.part_names import NO_NAMES, Names
 from hamgr.api.status import FenceStatus, Finding, NodeStatus, ResourceStatus, some_of
 
@@ -16,6 +16,8 @@ def about_unclean_node(
     if _is_proved(name, fences):
         return f"node {name} is fenced and its disks are being released: {waiting} cannot start elsewhere yet"
     if not _has_failed(name, fences):
+        if names.workloads and _is_pending(name, fences):
+            return f"hamgr is fencing node {name}, so that {waiting} can start elsewhere. Wait"
         return f"node {name} has to be fenced: {waiting} cannot start elsewhere until the fence succeeds"
     if node.online:
         return (
@@ -28,6 +30,15 @@ def about_unclean_node(
     )
 
 
+def report_unclean_node(
+    node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus], names: Names
+) -> Finding:
+    """Report an unclean node of a cluster that has resources."""
+    is_awaited = _is_proved(node.name, fences) or not _has_failed(node.name, fences)
+    text = about_unclean_node(node, resources, fences, names)
+    return Finding("node-unclean", text, node=node.name, data={FENCE: AWAITED} if is_awaited else {})
+
+
 def report_wait_for_node(node: NodeStatus, fences: Sequence[FenceStatus]) -> Finding:
     """Report an unclean node of a cluster that only protects workloads."""
     name, waiting, data = node.name, "its protected pods cannot start elsewhere", {}
@@ -37,7 +48,7 @@ def report_wait_for_node(node: NodeStatus, fences: Sequence[FenceStatus]) -> Fin
         remedy = f"To go on, make sure that {name} is off, then run `hamgr fence --confirm {name}`"
         remedy = f"`hamgr fence history {name}` says what fails" if node.online else remedy
         text = f"node {name} could not be fenced so far: {waiting} until then. hamgr keeps trying. {remedy}"
-    elif any(fence.target == name and fence.outcome == "pending" for fence in fences):
+    elif _is_pending(name, fences):
         text = f"hamgr is fencing node {name}, so that its protected pods can start elsewhere. Wait"
     else:
         text = f"hamgr has not begun to fence node {name}: {waiting} until it has done so"
@@ -48,6 +59,10 @@ def report_wait_for_node(node: NodeStatus, fences: Sequence[FenceStatus]) -> Fin
 def only_on(node: str, resources: Sequence[ResourceStatus], names: Names) -> str:
     """Name the resources that are recorded on this node and on no other."""
     return some_of(names.of_all(name for resource in resources for name in _running_on(resource, node)))
+
+
+def _is_pending(node: str, fences: Sequence[FenceStatus]) -> bool:
+    return any(fence.target == node and fence.outcome == "pending" for fence in fences)
 
 
 def _is_proved(node: str, fences: Sequence[FenceStatus]) -> bool:

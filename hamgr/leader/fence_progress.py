@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 import structlog
 
 from hamgr.api.names import FENCING_ID
+from hamgr.api.part_names import Names
 from hamgr.cib import history
 from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.event_recorder import EventRecorder, drop_empty
@@ -77,7 +78,8 @@ class FenceProgress:
         return is_up and has_pods and not spec_of(record).proves_node_off
 
     def _tell_end(self, record: FenceRecord) -> None:
-        _record_end(self._recorder, record, self._effects.list_hit(record), self._protects_workloads())
+        hit = self._effects.list_hit(record)
+        _record_end(self._recorder, record, hit, self._protects_workloads(), self._cluster.names)
 
     def settle(self) -> None:
         """Record the results of fences that the last leader finished but did not record before it died.
@@ -109,13 +111,16 @@ class FenceProgress:
         self._effects.abandon_node(node)
 
 
-def _record_end(recorder: EventRecorder, record: FenceRecord, running: Sequence[str], protects_workloads: bool) -> None:
+def _record_end(
+    recorder: EventRecorder, record: FenceRecord, running: Sequence[str], protects_workloads: bool, names: Names
+) -> None:
     """Tell how a fence has ended. running: what is on record there."""
     shown = as_status(record)
     level = "error" if record.outcome is Outcome.FAILED else "warning"
     hit = sorted({pod.resource or pod.workload for pod in record.pods} if record.target.pods is not None else running)
     hit += [each.name for each in record.protected if each.name not in hit]
-    is_of_workloads = protects_workloads and all("/" in name or name == FENCING_ID for name in hit)
+    has_workloads = protects_workloads or bool(names.workloads)
+    is_of_workloads = has_workloads and all("/" in names.of_workload(name) or name == FENCING_ID for name in hit)
     text = describe_end_for_workloads(shown) if is_of_workloads else describe_end(shown)
     told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
     told |= {"by_level": shown.level, "executed_by": shown.executed_by, **drop_empty(error=shown.error)}

@@ -142,7 +142,7 @@ def _changed(before: str, after: str) -> list[tuple[str, str]]:
 
 
 def _page(template: str, here: str, doc: StatusDoc, **values: object) -> str:
-    pages = dict(PAGES) | ({"/fences": "Proofs"} if doc.has_only_workloads else {})
+    pages = dict(PAGES) | ({"/fences": "Proofs"} if doc.is_told_by_workloads else {})
     values |= {"doc": doc, "here": here, "pages": pages.items(), "title": pages[here], "style": STYLE}
     return _TEMPLATES.get_template(template).render(values)
 

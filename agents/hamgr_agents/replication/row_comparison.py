@@ -40,11 +40,13 @@ class Outcome:
 class RowComparison:
     """Compares the tables of one replica with the primary's.
 
-    report: the progress, for the status. read_at: when each table's last complete reading began.
+    report: the progress, for the status. has_gaps: the report names tables that could not be compared.
+    read_at: when each table's last complete reading began.
     """
 
     def __init__(self) -> None:
         self.report = ""
+        self.has_gaps = False
         self.read_at: dict[str, float] = {}  # by the primary's clock
         self._queue: deque[Table] = deque()
         self._current: TableReading | None = None  # the reading that the pass is at
@@ -139,7 +141,7 @@ class RowComparison:
         if self.report and self._pass_ended - reported_at < _REPORT_S and self._skipped.keys() <= reported:
             return
         self._reported = self._pass_ended, set(self._skipped)
-        self.report = _describe_pass(self._skipped)
+        self.report, self.has_gaps = _describe_pass(self._skipped), bool(self._skipped)
 
 
 def list_tables(session: Session) -> list[Table]:

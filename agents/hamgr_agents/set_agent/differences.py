@@ -41,10 +41,9 @@ class ReplicaDifferences(SetAccess):
             comparison = self._comparisons[ctx.instance] = Comparison(record.term, ctx.clock)
         if ctx.interval_ms and state.fit and record.primary not in group.lost:
             record = comparison.advance(group, record)
-        trouble = f"hamgr cannot compare its tables' definitions with the primary's: {comparison.trouble}"
-        notes = tuple(filter(None, (comparison.rows.report or _NO_PASS, comparison.trouble and trouble)))
+        findings = report_comparison(comparison)
         if not (difference := record.describe_difference(group.me)):
-            return record, state, Findings(notes=notes)
+            return record, state, findings
         # Each change of this text is an alert, so it keeps the workload's name even while there is no primary.
         risk = (
             f"{difference}. It is not promoted, so a failover needs the primary's disk: make both servers equal, or "
@@ -53,7 +52,7 @@ class ReplicaDifferences(SetAccess):
         if explain_own_rows(group, record, status):
             risk += ". It has been the primary, so first dump any rows that only it has"
         state = replace(state, summary=state.summary or difference, reads=difference, fit=False)
-        return record, state, Findings((risk,), notes)
+        return record, state, Findings((risk,)) + findings
 
     def _require_equal_rows(self, ctx: ActionContext, group: Group, successor: int) -> None:
         """Raise Refused if a comparison of a few seconds finds different rows. Raises what sessions raise."""
@@ -61,6 +60,16 @@ class ReplicaDifferences(SetAccess):
         within_s = min(_SWITCHOVER_S, ctx.left_s() - _ANSWER_S)
         if why := compare_written_tables(group, successor, comparison, within_s):
             raise Refused(f"{ctx.label} keeps its role, because {group.name(successor)} cannot take over: {why}")
+
+
+def report_comparison(comparison: Comparison) -> Findings:
+    """Return a note for whatever could not be compared, and otherwise only the progress."""
+    rows = comparison.rows
+    findings = Findings(notes=(rows.report,)) if rows.has_gaps else Findings(progress=rows.report or _NO_PASS)
+    if comparison.trouble:
+        trouble = f"hamgr cannot compare its tables' definitions with the primary's: {comparison.trouble}"
+        findings += Findings(notes=(trouble,))
+    return findings
 
 
 def _forget_replaced_data(group: Group, record: SetRecord) -> SetRecord:

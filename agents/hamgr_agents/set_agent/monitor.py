@@ -16,6 +16,7 @@ from hamgr.resources.executor.sets import (
     AILING,
     ALONE,
     BY_DISK,
+    COMPARED,
     DAMAGED,
     DIFFERS,
     EXPOSED,
@@ -440,6 +441,7 @@ def _report_findings(
     texts = {
         MISCONFIGURED: (result.attributes.get(f"{MISCONFIGURED}{ctx.instance}"), *findings.problems),
         NOTE: findings.notes,
+        COMPARED: (findings.progress,),
         UNSUPPORTED: (why_unsupported(status.version),),
     }
     return risks | {f"{prefix}{ctx.instance}": "; ".join(filter(None, each)) or None for prefix, each in texts.items()}

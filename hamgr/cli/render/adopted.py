@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from textwrap import shorten
 
-from hamgr.api.codes import MOVING, YES
+from hamgr.api.codes import AWAITED, FENCE, MOVING, YES
 from hamgr.api.healing import is_healing, is_second_failover
 from hamgr.api.outage_words import describe_down, describe_switchover
 from hamgr.api.status import CRITICAL, WARNING, AdoptedWorkload, Finding, ResourceStatus, StatusDoc
@@ -111,7 +111,7 @@ class AdoptedView:
 
     def is_explained_by_outage(self, finding: Finding) -> bool:
         """Return whether the finding is a passing detail of a recovery. Some of those offer to give up data."""
-        is_detail = finding.code in _OF_THE_OUTAGE and self._owns(finding)
+        is_detail = (finding.code in _OF_THE_OUTAGE and self._owns(finding)) or self._is_own_fence(finding)
         return (is_detail and self.workload.is_down and self.is_recovering) or is_second_failover(self.status, finding)
 
     def explain(self) -> Iterator[str]:
@@ -123,6 +123,10 @@ class AdoptedView:
             yield f"{name} is a pair. Primary: {self.describe_primary()}. Replica: {self.describe_replicas()}."
         else:
             yield f"{name} is adopted: hamgr runs its pod. Node: {self.describe_primary()}."
+
+    def _is_own_fence(self, finding: Finding) -> bool:
+        """Return whether the finding only says that the node of one of its servers is not fenced yet."""
+        return finding.data.get(FENCE) == AWAITED and any(finding.node in each.nodes for each in self.servers)
 
     def _owns(self, finding: Finding) -> bool:
         return base_of(finding.resource) in self.workload.parts

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from hamgr.api.causes import list_warnings
+from hamgr.api.causes import list_warnings, repeats_server
 from hamgr.api.codes import CORDONED, FENCE, NOT_BEGUN
 from hamgr.api.part_names import Names
 from hamgr.api.status import CRITICAL, Finding, StatusDoc, some_of
@@ -59,7 +59,8 @@ def list_short_warnings(status: StatusDoc, is_wanted: Callable[[Finding], bool] 
     """
     views = list_views(status)
     outages = [outage for view in views if (outage := view.report_outage())]
-    found = (each for each in status.found if not any(view.is_explained_by_outage(each) for view in views))
+    found = [each for each in status.found if not repeats_server(status, each)]
+    found = [each for each in found if not any(view.is_explained_by_outage(each) for view in views)]
     status = status.with_findings(assign_to_workloads(found, Names(status.adopted))) if views else status
     wanted = status.with_findings(merge_drains(merge_maintenance(filter(is_wanted, status.found))))
     return [*filter(is_wanted, outages), *list_warnings(wanted)]

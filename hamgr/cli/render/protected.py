@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator
 lazy from datetime import tzinfo
 
-from hamgr.api.codes import ACCEPTED_BY, MOVING, RECLAIM_DELETE, SECRETS_UNSEEN, USAGE_UNKNOWN
-from hamgr.api.status import MOST_OF_A_KIND, FailoverStatus, StatusDoc, WorkloadStatus, shorten
+from hamgr.api.codes import ACCEPTED_BY, BRIEF, MOVING, RECLAIM_DELETE, SECRETS_UNSEEN, USAGE_UNKNOWN
+from hamgr.api.status import MOST_OF_A_KIND, FailoverStatus, Finding, StatusDoc, WorkloadStatus, shorten
 from hamgr.api.verdict import Verdicts
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.adopted import list_views
@@ -71,7 +71,10 @@ def _draw(status: StatusDoc, titles: tuple[str, ...], rows: Iterable[list[str]],
 
 
 def list_short_rows(status: StatusDoc, zone: tzinfo | None = None) -> tuple[tuple[str, ...], list[list[str]]]:
-    """Return the titles and rows of all workloads. With a pair, its two servers take the place of READY and NODE."""
+    """Return the titles and rows of all workloads. With a pair, its two servers take the place of READY and NODE.
+
+    The answers have no codes, because the warnings below the table give the reasons.
+    """
     has_pair = any(each.is_pair for each in status.adopted)
     silent = {each.node for each in status.found if each.code == "node-silent"}
     rows = []
@@ -95,6 +98,7 @@ def list_short_rows(status: StatusDoc, zone: tzinfo | None = None) -> tuple[tupl
             places = ["?" if is_silent else "1/1", primary] if view.primary else ["0/1", "-"]
         last = _name_last_failover(view.workload.failover or FailoverStatus(), zone)
         rows.append([view.workload.id, *places, view.describe_failover(), last])
+    rows = [[*first, answer.partition(" (")[0], last] for *first, answer, last in rows]
     return PAIR_TITLES if has_pair else WORKLOAD_TITLES, sorted(rows) if status.adopted else rows
 
 
@@ -103,9 +107,8 @@ def _name_last_failover(state: FailoverStatus, zone: tzinfo | None) -> str:
 
 
 def render_short_status(status: StatusDoc, zone: tzinfo | None = None, width: int | None = None) -> str:
-    """Return the table, and what to do. The warnings below it give the reasons for its answers."""
-    titles, cells = list_short_rows(status, zone)
-    rows = [[*first, answer.partition(" (")[0], last] for *first, answer, last in cells]
+    """Return the table, and what to do."""
+    titles, rows = list_short_rows(status, zone)
     workloads = _draw(status, titles, rows, width) or _NOTHING_PROTECTED
 
     found = list_short_warnings(status, lambda each: bool(rows) or each.code != "no-configuration")
@@ -115,7 +118,7 @@ def render_short_status(status: StatusDoc, zone: tzinfo | None = None, width: in
     warnings = shorten((each for each in found if each not in outages), MOST_OF_A_KIND)
     lines = [f"{each.severity.upper()}: {each.text}" for each in (*first, *warnings)]
     accepted = [each for each in status.notices if ACCEPTED_BY in each.data]
-    notices = (each for each in status.notices if each.code not in _BACKGROUND and each not in accepted)
+    notices = (each for each in status.notices if not _is_background(each) and each not in accepted)
     lines += (f"Note: {each.text}" for each in shorten(notices, _NOTICES_OF_A_KIND))
     if rows and not lines:
         but = f" but {len(accepted)} that you have accepted" if accepted else ""
@@ -125,6 +128,10 @@ def render_short_status(status: StatusDoc, zone: tzinfo | None = None, width: in
         return "\n".join([*lines, "", "This is only the last known state:", workloads])
     blocks = ("\n".join(lines[: len(first)]), workloads, "\n".join(lines[len(first) :]))
     return "\n\n".join(filter(None, blocks))
+
+
+def _is_background(notice: Finding) -> bool:
+    return notice.code in _BACKGROUND or notice.data.get(BRIEF) == ""
 
 
 def list_pod_rows(status: StatusDoc) -> Iterator[dict[str, str]]:

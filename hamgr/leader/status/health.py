@@ -24,7 +24,7 @@ from hamgr.api.status import (
 )
 from hamgr.cib.instances import base_of
 from hamgr.cib.ocf import Ocf
-from hamgr.fencing.advice import about_unclean_node, only_on, report_wait_for_node
+from hamgr.fencing.advice import only_on, report_unclean_node, report_wait_for_node
 from hamgr.kube.objects import pod_name
 from hamgr.leader.status.causes import MEND, TRIED_AGAIN
 from hamgr.leader.status.insight import Insight
@@ -74,9 +74,7 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
     if node.unclean and doc.has_only_workloads:
         yield report_wait_for_node(node, doc.fencing)
     elif node.unclean:
-        yield Finding(
-            "node-unclean", about_unclean_node(node, doc.resources, doc.fencing, Names(doc.adopted)), node=name
-        )
+        yield report_unclean_node(node, doc.resources, doc.fencing, Names(doc.adopted))
     elif node.pending:
         text = f"node {name} has not been probed yet since its hamgrd joined: `hamgr events --node {name}` says why"
         yield Lasting(Finding("node-pending", text, node=name))

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from hamgr.api.codes import BRIEF
 from hamgr.api.part_names import Names
 from hamgr.api.status import (
     REPLICA,
@@ -19,6 +20,7 @@ from hamgr.resources.executor.reads import describe_reads
 from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
 from hamgr.resources.executor.sets import (
     ALONE,
+    COMPARED,
     EXPOSED,
     NOTE,
     OLD_TABLES,
@@ -123,13 +125,14 @@ def list_sets_without_replica(doc: StatusDoc) -> Iterator[str]:
 
 
 def agent_notes(doc: StatusDoc) -> Iterator[Finding]:
-    """Yield a notice for each running instance whose agent has left a note."""
+    """Yield a notice for each running instance whose agent has left a note, or the progress of a comparison."""
     attributes = {node.name: node.attributes for node in doc.nodes}
     for leaf in doc.leaves():
         for node in leaf.nodes:
-            if note := attributes.get(node, {}).get(f"{NOTE}{leaf.id}"):
-                text = f"{Names(doc.adopted).of(leaf.id)} on {node}: {note}"
-                yield Finding("agent-note", text, resource=leaf.id, node=node)
+            for prefix, data in ((NOTE, {}), (COMPARED, {BRIEF: ""})):
+                if note := attributes.get(node, {}).get(f"{prefix}{leaf.id}"):
+                    text = f"{Names(doc.adopted).of(leaf.id)} on {node}: {note}"
+                    yield Finding("agent-note", text, resource=leaf.id, node=node, data=data)
 
 
 def report_old_tables(doc: StatusDoc) -> Iterator[Finding]:

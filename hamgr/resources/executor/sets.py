@@ -23,6 +23,7 @@ __all__ = [
     "BY_DISK",
     "CHECK_SINGLE",
     "CHECK_SWITCHOVER",
+    "COMPARED",
     "DAMAGED",
     "DIFFERS",
     "ENDED_SESSIONS",
@@ -113,6 +114,8 @@ MISCONFIGURED = "misconfigured-"
 """Prefix of an attribute of any instance that names a setting which the operator has to correct: a warning."""
 NOTE = "note-"
 """Prefix of an attribute of any instance that the status shows as a notice."""
+COMPARED = "compared-"
+"""Prefix of an attribute of a replica with the progress of its comparison. Only the full status shows it."""
 OLD_TABLES = "old-tables-"
 """Prefix of an attribute of a set's instance whose system tables are too old. Its value is the server's series."""
 OWN_ROWS = "own-rows-"
@@ -146,6 +149,7 @@ PREFIXES = (
     AILING,
     MISCONFIGURED,
     NOTE,
+    COMPARED,
     OLD_TABLES,
     OWN_ROWS,
     LOG_SPACE,
