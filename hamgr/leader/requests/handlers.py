@@ -24,7 +24,7 @@ from hamgr.cib.model import NvSet, Primitive
 from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.membership import TEXTS, UP, MembershipState
 from hamgr.cluster.settings import ControllerSettings
-from hamgr.cluster.tree import primitives, tree
+from hamgr.cluster.tree import tree
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.clusterfile.naming import add_cluster_name
 from hamgr.doctor.checks import VOLUME_UNUSABLE
@@ -60,7 +60,6 @@ from hamgr.protect.workloads.catalog import Catalog
 from hamgr.resources.disks.inquiry import look
 from hamgr.resources.executor.registry import Registry, UnknownAgent
 from hamgr.resources.fence_targets import PodTarget, find_pod
-from hamgr.resources.planner.preview import parts
 from hamgr.resources.planner.published import pack_snapshots
 from hamgr.store.leadership import Leadership
 from hamgr.store.requests import Request
@@ -236,7 +235,7 @@ class RequestHandlers:
             api.Move: self._move,
             api.Probe: lambda order, _by: Following(self._drills.probe(order)),
             api.PlanFence: self._plan_fence,
-            api.Reseed: self._reseed,
+            api.Reseed: self._sets.reseed,
             api.Standby: self._standby,
             api.Switchover: lambda order, by: self._sets.switchover(
                 order,
@@ -624,21 +623,7 @@ class RequestHandlers:
         stopped = self._cluster_state.overrides.resource_meta(name, "target-role", "Stopped")
         what = f"{'an instance of ' if is_set else ''}{self._cluster.names.of(name)}"
         self._orders.refuse_beside_foreign_pods(what, stopped, "`hamgr status` warns of it until then")
-        self._refuse_if_disk_is_deleted("restart", name)
         return self._sets.restart(name, by) if is_set else self._orders.restart(order, by)
-
-    def _reseed(self, order: api.Reseed, by: str) -> api.Done:
-        self._refuse_if_disk_is_deleted("reseed", order.instance)
-        return self._sets.reseed(order, by)
-
-    def _refuse_if_disk_is_deleted(self, verb: str, resource: str) -> None:
-        """Raises Refusal if the resource runs on a claim or volume that is being deleted: it would not start again."""
-        cib = self._cluster.cib()
-        own = {resource, *parts(cib, resource)}
-        names = {each.id for each in primitives(cib) if each.id in own or base_of(each.id) in own}
-        for state in cib.node_states:
-            if why := self._doomed(state.name, names):
-                raise Refusal(f"cannot {verb} {self._cluster.names.of(resource)}: {why}", Exit.UNAVAILABLE)
 
     def _set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         self._node(order.node)

@@ -35,6 +35,10 @@ class Replacements:
 
     def require_startable(self, request: object) -> tuple[GraphAction, ...]:
         """Return the starts that the request forces without a check. Raises Refusal, ChecksPending."""
+        if isinstance(request, api.Reseed):
+            self._refuse_deleted_disk("reseed", request.instance)
+        if isinstance(request, api.Restart) and not request.anyway:
+            self._refuse_deleted_disk("restart", request.resource)
         if not isinstance(request, api.Move | api.Ban | api.Standby | api.Restart):
             return ()
         if request.anyway:
@@ -43,6 +47,15 @@ class Replacements:
             text = f"{'; '.join(obstacles)}. Nothing was changed: fix that first, or force the stop with `--anyway`"
             raise Refusal(text, Exit.UNAVAILABLE)
         return ()
+
+    def _refuse_deleted_disk(self, verb: str, resource: str) -> None:
+        """Raises Refusal if it runs on a claim or volume that is being deleted, also where only its pod restarts."""
+        snapshot = self._observe()
+        own = {resource, *parts(snapshot.configured.cib, resource)}
+        instances = {name for name in snapshot.configured.primitives if name in own or base_of(name) in own}
+        for state in snapshot.records.member_states:
+            if why := self._disks.doomed(state.name, instances):
+                raise Refusal(f"cannot {verb} {snapshot.names.of(resource)}: {why}", Exit.UNAVAILABLE)
 
     def find_obstacles(self, request: object) -> tuple[str, ...]:
         """Raises ChecksPending."""

@@ -291,6 +291,7 @@ def test_nothing_is_restarted_on_a_claim_that_is_being_deleted() -> None:
             handlers.carry_out(Request("1", "restart", {"resource": resource}, "me", 0.0))
     assert not world.cluster_state.overrides.resources
     handlers.carry_out(Request("2", "restart", {"resource": "web"}, "me", 0.0))
+    handlers.carry_out(Request("3", "restart", {"resource": "db", "anyway": True}, "me", 0.0))
 
 
 def test_no_instance_of_a_set_is_restarted_or_reseeded_on_a_claim_that_is_being_deleted() -> None:
