@@ -37,8 +37,8 @@ def _explain_mode(mode: str) -> str:
 
 def _describe(planned: unreplicating.Unreplication, workload: Workload) -> str:
     reads = "".join(
-        f"Service {name_of(step.obj)} is deleted, so its clients need the writers' Service. The pair's nightly dump "
-        "stops working, without an alert: replace it with a plain dump.\n"
+        f"Service {name_of(step.obj)} is deleted, so its clients need the writers' Service. A dump's CronJob that "
+        "hamgr 0.9 or earlier has printed needs it too: print that again with `hamgr manifest dump`.\n"
         for step in planned.read_service_removal
     )
     disks = (
@@ -152,6 +152,13 @@ def unreplicate(
         if only_prints:
             click.echo(_describe(planned, found), err=True)
             click.echo(render_steps(planned.list_phases()), nl=False)
+            if dry_run and planned.keep and tool in ("", "Helm"):
+                first, second = planned.pairing.claims
+                click.echo(
+                    f"These steps are for a manifest in Git. Without --dry-run, the disk of claim {second} moves to "
+                    f"claim {first}, and your manifest must go on naming {first}.",
+                    err=True,
+                )
             if dry_run:
                 return Exit.OK
             raise AdoptionError(f"{tool} manages {found} and would undo a change: commit the above instead")

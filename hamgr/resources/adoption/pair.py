@@ -31,7 +31,7 @@ from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.pairing import Pairing
 from hamgr.resources.adoption.resources import find_application
 from hamgr.resources.adoption.workload import AdoptionError
-from hamgr.resources.executor.sets import ALONE, SEED, is_in_step, is_kept_out, read_primary
+from hamgr.resources.executor.sets import ALONE, DIFFERS, SEED, is_in_step, is_kept_out, read_primary
 
 _USUAL_WAIT_S = 10.0
 
@@ -166,7 +166,10 @@ class Pair:
         attributes = {node.name: node.attributes for node in status.nodes}
         for leaf in self.list_servers(status):
             there = attributes.get(next(iter(leaf.nodes), ""), {})
-            if leaf.role != "Promoted" and is_kept_out(leaf.id, there) and not there.get(f"{SEED}{leaf.id}"):
+            is_left_alone = leaf.role != "Promoted" and not there.get(f"{SEED}{leaf.id}")
+            if is_left_alone and (difference := there.get(f"{DIFFERS}{leaf.id}")):
+                raise AdoptionError(f"the primary serves, but its replica is not fit: {difference}")
+            if is_left_alone and is_kept_out(leaf.id, there):
                 raise AdoptionError(
                     f"the primary serves, but {leaf.id} is {leaf.note}. To replace its data with a copy, run "
                     f"`hamgr reseed {leaf.id}`"

@@ -40,7 +40,7 @@ from hamgr.resources.adoption.stopwatch import Stopwatch
 from hamgr.resources.adoption.surviving_disk import find_decision, find_last_primary, require_survivor
 from hamgr.resources.adoption.workload import AdoptionError
 from hamgr.resources.executor.replicas import ReplicaStatus
-from hamgr.resources.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out, read_primary
+from hamgr.resources.executor.sets import DAMAGED, DIFFERS, has_stopped_following, is_in_step, is_kept_out, read_primary
 
 _SWITCHOVER_S = 30.0
 
@@ -278,6 +278,9 @@ class Unreplication:
         why = ReplicaStatus.from_attributes(wanted, node.attributes).text
         if is_kept_out(wanted, node.attributes) or has_stopped_following(wanted, node.attributes):
             raise self._refuse_disk(f"{wanted} does not follow the primary ({why})")
+        if node.attributes.get(f"{DIFFERS}{wanted}"):
+            repair = f"Run `hamgr reseed {self._workload.namespace}/{self._workload}` first"
+            raise self._refuse_disk(f"{wanted} cannot take over ({why})", repair)
         return "" if is_in_step(wanted, node.attributes) else f"{wanted} to catch up: {why or 'it is starting'}"
 
     def _switch_over(self) -> None:
@@ -292,9 +295,9 @@ class Unreplication:
         hosts = [node for leaf in self._pair.list_servers(status) if leaf.id == wanted for node in leaf.nodes]
         return next((node for node in status.nodes if node.online and node.name in hosts), None)
 
-    def _refuse_disk(self, why: str) -> AdoptionError:
+    def _refuse_disk(self, why: str, repair: str = "Bring it back") -> AdoptionError:
         other = 1 - self.keep
         choice = f", or keep claim {self.other} with --keep {other}" if self.pairing.can_keep(other) else ""
         return AdoptionError(
-            f"cannot unreplicate {self._workload}: {why}, so its disk may lack writes. Bring it back{choice}"
+            f"cannot unreplicate {self._workload}: {why}, so its disk may lack writes. {repair}{choice}"
         )

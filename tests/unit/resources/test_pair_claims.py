@@ -26,6 +26,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.reclaim import ANNOTATION_RESTORE, is_retained
 from hamgr.kube.volumes import claims_of
 from hamgr.protect.workloads.workload import Workload
+from hamgr.resources.executor.sets import DIFFERS, STATE
 
 
 class BindingWorld(World):
@@ -167,6 +168,31 @@ def test_keep_1_says_not_to_name_the_second_claim_and_printed_steps_still_name_i
     world = make_pair()
     assert '"claimName": "data-1"' in deepcopy(world).order("unreplicate", "--keep=1", "--dry-run")
     assert "do not name data-1 in your manifest" in world.order("unreplicate", "--keep=1")
+
+
+def test_the_dry_run_of_keep_1_says_which_claim_a_real_run_leaves():
+    assert "must go on naming data." in make_pair().run("unreplicate", "--keep=1", "--dry-run").output
+
+
+def make_replica_differ(world):
+    difference = "it differs from the primary in the rows of table shop.orders"
+    world.attributes = {f"{STATE}db-db:1": difference, f"{DIFFERS}db-db:1": f"{difference}: run `hamgr reseed`"}
+
+
+def test_keep_1_refuses_a_replica_that_differs_instead_of_waiting_for_it():
+    world = make_pair()
+    make_replica_differ(world)
+    before = world.read_state()
+    refusal = str(world.run("unreplicate", "--keep=1", "--timeout=1s").exception)
+    assert "Run `hamgr reseed shop/deployment/db` first, or keep claim data with --keep 0" in refusal
+    assert world.read_state() == before
+
+
+def test_the_repair_of_a_claim_does_not_wait_for_a_replica_that_differs():
+    world = make_pair()
+    make_replica_differ(world)
+    world.lose_claim("data")
+    assert "the primary serves, but its replica is not fit" in str(world.run("replicate", "--timeout=1s").exception)
 
 
 def test_restore_lists_the_old_disk_as_stale():
