@@ -7,6 +7,9 @@ from typing import NamedTuple
 from hamgr.api.events import Event
 from hamgr.api.part_names import name_instance
 
+LOST_WITHOUT_DISK = "cancelled commits, unlogged writes, and values that ALTER TABLE computed"
+"""What a replica can lack when it is promoted without the primary's disk."""
+
 Numbered = tuple[int, Event]
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.api.status import StatusDoc
 from hamgr.cli.change import difference
 from hamgr.cli.printed_steps import preview_patches
@@ -13,7 +14,7 @@ from hamgr.resources.adoption.workload import Workload
 
 FAILOVERS = {
     "disk": "loses no commit, but waits for the primary's disk to move to a second node in its zone.",
-    "replica": "takes about 3 s and survives a zone, but can lose a commit that was cancelled with KILL.",
+    "replica": f"takes about 3 s and survives a zone, but can lose {LOST_WITHOUT_DISK}.",
 }
 
 

@@ -67,9 +67,9 @@ def _renew(claims: PairClaims, *, yes: bool, dry_run: bool) -> int:
     claims.check_renewal()
     text = f"An interrupted run has created the claims of {workload} again. The pair only has to start."
     if deleted := claims.list_deleted():
-        text = (
-            f"Claim {' and '.join(deleted)} was deleted. It is created again on the same disk, which gets the reclaim "
-            "policy Retain. Expected downtime: one restart of both servers. No write is lost."
+        text = "".join(f"Claim {name} was deleted. " for name in deleted) + (
+            "Each deleted claim is created again on the same disk, which gets the reclaim policy Retain. Expected "
+            "downtime: one restart of both servers. No write is lost."
         )
     click.echo(fitted(text))
     if dry_run:
@@ -89,7 +89,7 @@ def _renew(claims: PairClaims, *, yes: bool, dry_run: bool) -> int:
 @click.option(
     "--failover",
     type=click.Choice(list(FAILOVERS)),
-    help="What a failover waits for. replica is faster, but can lose a cancelled commit.  [default: disk]",
+    help="What a failover waits for. replica is faster, but can lose some writes.  [default: disk]",
 )
 @click.option("--anyway", is_flag=True, help="Accept that the loss of one zone would stop hamgr.")
 @click.option("--helm", is_flag=True, help="Change a workload that Helm manages. Upgrades then need `post-render`.")

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from hamgr.api.codes import COMMITS_UNSYNCED, DATA_AT_RISK, LOSS_NOT_ACCEPTED, SYNC_UNSEEN, YES, look_up
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten, some_of
 from hamgr.cib.instances import base_of
@@ -130,7 +131,7 @@ def _offer_replica_failover(facts: Facts, finding: Finding) -> Finding:
     if values_of(facts.configured.primitives[finding.resource]).get("failover") == "replica":
         return finding
     text = (
-        f"{finding.text}. Or fail over without the disk, which can lose a commit that was cancelled with KILL: "
+        f"{finding.text}. Or fail over without the disk, which can lose {LOST_WITHOUT_DISK}: "
         f"{facts.names.command('set', base_of(finding.resource), 'param.failover=replica')}"
     )
     return replace(finding, text=text)

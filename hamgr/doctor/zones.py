@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.api.status import BY_MOVE, BY_PROMOTION, Finding, ZoneStatus, some_of
 from hamgr.cib.instances import base_of
 from hamgr.cluster.tree import values_of
@@ -87,7 +88,7 @@ class _Zone:
         if self.stops_hamgr:
             return _Effect(f"writes stop, because {self.stops_hamgr}", _THREE_ZONES)
         if values.get("failover") != "replica":
-            remedy = "Set `failover: replica` if you accept that a commit which was cancelled with KILL can be lost"
+            remedy = f"Set `failover: replica` if you accept that it can lose {LOST_WITHOUT_DISK}"
             return _Effect("writes stop, because a failover needs the primary's disk", remedy, "zone-holds-disk")
         if primary.id in self._facts.alone:
             return _Effect("writes stop, because no replica could take over yet")

@@ -9,6 +9,7 @@ promoted.
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
 
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.resources.executor.alone import AloneCode
 from hamgr_agents.replication.gtid import BinlogState, Position, highest
 from hamgr_agents.replication.record import SetRecord
@@ -176,10 +177,7 @@ def _describe_loss(own: Candidate, required: Position, absent: str | None) -> st
 def _explain_way_out(record: SetRecord, order: str) -> str:
     if not record.is_alone_for(AloneCode.DISK_ONLY, AloneCode.UNGUARDED):
         return f"{IF_LOST}: {order}"
-    return (
-        f"If that disk cannot move, {order} promotes without it. That can lose commits that were cancelled with KILL, "
-        "and writes that bypassed the binary log"
-    )
+    return f"If that disk cannot move, {order} promotes without it. That can lose {LOST_WITHOUT_DISK}"
 
 
 def _is_ahead_of(further: Candidate, own: Candidate) -> bool:

@@ -1,5 +1,6 @@
 """The parameters of a replicated set."""
 
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.resources.executor.agent import ActionContext
 from hamgr.resources.executor.metadata import Parameter
 from hamgr_agents.replication.settings import replica_account
@@ -37,7 +38,7 @@ SET_PARAMETERS = (
     Parameter(
         "failover",
         "What a failover waits for. disk: the primary's disk, on another node, so that no commit is lost; replica: "
-        "only a replica, which is faster and survives a zone, but can lose a commit that was cancelled with KILL.",
+        f"only a replica, which is faster and survives a zone, but can lose {LOST_WITHOUT_DISK}.",
         type="select",
         default="disk",
         choices=("disk", "replica"),

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from hamgr.api.codes import BRIEF, look_up
+from hamgr.api.promotion_verdict import LOST_WITHOUT_DISK
 from hamgr.api.requests import Diagnosis, Unprotect
 from hamgr.api.status import Finding, StatusDoc, some_of
 from hamgr.cib.instances import number_of
@@ -326,8 +327,8 @@ class Replication:
         if is_confined(self._kube, claim, members):
             raise self._refuse(
                 "its disk has no other node in its zone, and by default a failover needs that disk. Add a node there, "
-                "or choose: `--failover replica` fails over to the other zone, but can lose a commit that was "
-                "cancelled with KILL; `--failover disk` loses nothing, but stays down until the node returns"
+                f"or choose: `--failover replica` fails over to the other zone, but can lose {LOST_WITHOUT_DISK}; "
+                "`--failover disk` loses nothing, but stays down until the node returns"
             )
 
     def _check_return(self) -> None:
