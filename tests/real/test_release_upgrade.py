@@ -1,15 +1,17 @@
 """`helm upgrade` of a release, while a protected database and a pair serve."""
 
+import json
+
 import pytest
 from fixtures.manual import find_block
-from fixtures.real_cluster import SYSTEM
+from fixtures.real_cluster import PATIENCE_S, SYSTEM
 from fixtures.released_cluster import ReleasedCluster, list_missing_fields, read_json_fields
 from fixtures.releases import LAST_RELEASE
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.real.tools import CHECKOUT
 
 from hamgr import __version__
-from hamgr.kube.objects import uid_of
+from hamgr.kube.objects import PVC, uid_of
 from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long(reason="installs a release and crashes nodes"), pytest.mark.timeout(1200)]
@@ -103,3 +105,55 @@ def test_a_pair_that_fails_over_while_both_versions_run_loses_no_row(cluster):
         cluster.kubectl("rollout", "status", SYSTEM, "deployment/hamgr")
         cluster.until(lambda: list_versions(cluster) == {__version__})
         cluster.await_whole(1)
+
+
+def list_snapshots(run):
+    listed = json.loads(run("snapshot", "list", "deployment/db", "--output=json"))["snapshots"]
+    return [(each["name"], each["origin"], bool(each["tested"])) for each in listed if each["state"] == "ready"]
+
+
+def run_dump(cluster, name):
+    cluster.kubectl("create", "job", name, "--from=cronjob/pair-dump")
+    cluster.kubectl("wait", f"job/{name}", "--for=condition=complete", "--timeout=120s")
+
+
+def query_db(cluster, *statements):
+    with cluster.connect_to(*cluster.find_address("db"), PATIENCE_S) as connection, connection.cursor() as cursor:
+        for statement in statements:
+            cursor.execute(statement)
+        return cursor.fetchall()
+
+
+@pytest.mark.parametrize("release", [LAST_RELEASE])
+def test_snapshots_a_kept_disk_and_the_cron_job_of_a_dump_work_after_the_upgrade(cluster, tmp_path):
+    old_chart = str(tmp_path / "source/config/chart")
+    cluster.helm("upgrade", SYSTEM, "hamgr", old_chart, "--reuse-values", "--set=scheduleSnapshots=true")
+    cluster.kubectl("rollout", "status", SYSTEM, "deployment/hamgr")
+    cluster.await_whole(1)
+    query_db(cluster, "CREATE DATABASE kept", "CREATE TABLE kept.steps SELECT 1 AS number")
+    cluster.run_old_plugin("snapshot", "deployment/db")
+    cluster.run_old_plugin("snapshot", "test", "deployment/db", "--yes")
+    ((tested, _, _),) = list_snapshots(cluster.run_old_plugin)
+    query_db(cluster, "INSERT INTO kept.steps VALUES (2)")
+    first_volume = cluster.request("get", PVC.path("db", "default"))["spec"]["volumeName"]
+    cluster.run_old_plugin("restore", "deployment/db", f"--from={tested}", "--yes")
+    cluster.run_old_plugin("snapshot", "deployment/db", "--every=24h", "--keep=3")
+    cluster.until(lambda: len(list_snapshots(cluster.run_old_plugin)) == 2)
+    snapshots = list_snapshots(cluster.run_old_plugin)
+    cluster.kubectl("apply", "--filename=-", stdin=cluster.run_old_plugin("manifest", "dump", "deployment/pair"))
+    run_dump(cluster, "before")
+
+    options = "--reuse-values", "--set=image.repository=hamgr"
+    cluster.helm("upgrade", SYSTEM, "hamgr", str(CHECKOUT / "config/chart"), *options)
+    cluster.kubectl("rollout", "status", SYSTEM, "deployment/hamgr")
+    cluster.until(lambda: list_versions(cluster) == {__version__})
+    cluster.await_whole(1)
+
+    run_dump(cluster, "after")
+    assert list_snapshots(cluster.run_plugin) == snapshots
+    cluster.until(lambda: (shown := cluster.status().protected[0].snapshots) and shown.newest == snapshots[0][0])
+    assert f"pv/{first_volume}" in cluster.run_plugin("restore", "deployment/db")
+    for source, numbers in ((f"pv/{first_volume}", ((1,), (2,))), (tested, ((1,),))):
+        cluster.run_plugin("restore", "deployment/db", f"--from={source}", "--yes")
+        cluster.await_whole(1)
+        assert query_db(cluster, "SELECT number FROM kept.steps ORDER BY number") == numbers
