@@ -13,11 +13,11 @@ from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
 from hamgr.cli.screen import fitted
 from hamgr.cli.store_leader import StoreLeader
+from hamgr.keep_data.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import annotations_of, labels_of
 from hamgr.kube.workloads import LABEL_PROTECT, is_adopted
-from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.resources.adoption.handover import Handover
 from hamgr.resources.adoption.leader import Leader
 from hamgr.resources.adoption.workload import AdoptionError, Workload

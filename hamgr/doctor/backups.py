@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from hamgr.api.codes import DUMPS_UNSEEN
 from hamgr.api.status import Finding, StatusDoc, some_of
+from hamgr.keep_data.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.kube.objects import PVC, annotations_of
-from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.known_images import is_mariadb
 from hamgr.protect.workloads.workload import Workload

@@ -1,10 +1,10 @@
 """Lists the databases whose dumps the leader follows."""
 
 from hamgr.cluster.cluster import Cluster
+from hamgr.keep_data.dumps.watch import Database
 from hamgr.kube.objects import PVC, name_of
 from hamgr.kube.workloads import find_parent
 from hamgr.protect.workloads.catalog import Catalog
-from hamgr.resources.reports.dump_watch import Database
 
 
 def list_databases(cluster: Cluster, catalog: Catalog | None) -> list[Database]:

@@ -20,6 +20,9 @@ from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.fencing.fencer.history import EtcdRecords
 from hamgr.fencing.fencer.level_table import cluster_file_levels
 from hamgr.fencing.fencer.records import FenceRecord
+from hamgr.keep_data.disks import watch as disk_watch
+from hamgr.keep_data.dumps.watch import DumpWatch
+from hamgr.keep_data.snapshots import known_schedules
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
     LABEL_CLUSTER,
@@ -42,7 +45,6 @@ from hamgr.leader.assembly import Past, assemble_leader
 from hamgr.leader.background import Background
 from hamgr.leader.databases import list_databases
 from hamgr.leader.deps import ControllerDeps
-from hamgr.leader.disks import watch as disk_watch
 from hamgr.leader.events import (
     Event,
     FenceChanged,
@@ -65,7 +67,6 @@ from hamgr.leader.status.report import Reporter
 from hamgr.nodes.node_set import list_watched_only
 from hamgr.protect.failover.diskless import SILENCE_S
 from hamgr.protect.protection import Protection
-from hamgr.protect.snapshots import known_schedules
 from hamgr.protect.upkeep.flush_orders import FlushOrders
 from hamgr.protect.upkeep.order_book import OrderBook
 from hamgr.protect.upkeep.resets import ResetOrders
@@ -77,7 +78,6 @@ from hamgr.resources.executor.operations import Op
 from hamgr.resources.fence_targets import all_claims
 from hamgr.resources.given_back import GivenBack
 from hamgr.resources.isolated import find_isolated
-from hamgr.resources.reports.dump_watch import DumpWatch
 from hamgr.resources.set_guard.watch import SetWatch
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import DEPOSED, Leadership

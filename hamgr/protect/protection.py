@@ -17,6 +17,7 @@ from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.fencing.fences import Fences
+from hamgr.keep_data.snapshots.keeper import SnapshotKeeper
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import Kind, Obj, name_of, uid_of
@@ -36,7 +37,6 @@ from hamgr.protect.reports.view import FailoverView
 from hamgr.protect.sick.node_bars import NodeBars
 from hamgr.protect.sick.pod_networks import PodNetworks
 from hamgr.protect.sightings import Sightings
-from hamgr.protect.snapshots.keeper import SnapshotKeeper
 from hamgr.protect.upkeep.pod_replacement import ListedPodReplacement
 from hamgr.protect.watch.first_starts import FirstStarts
 from hamgr.protect.watch.kube_reports import KubeReports

@@ -41,7 +41,7 @@ BUGS = {
         ("cli/restore/preparation", " or snapshot_behind(claim) != snapshot.name", ""),
     ),
     "unfinished-restore-stays-a-notice": plant(
-        52, play.SILENT, ("leader/disks/restores", "UNFINISHED_AFTER_S = 90.0", "UNFINISHED_AFTER_S = 9e9")
+        52, play.SILENT, ("keep_data/disks/restores", "UNFINISHED_AFTER_S = 90.0", "UNFINISHED_AFTER_S = 9e9")
     ),
     "small-disk-is-reserved-in-vain": plant(
         866, play.EMPTY, ("cli/restore/reservation", '        spec["capacity"] = {"storage": wanted}\n', "")

@@ -3,8 +3,8 @@
 from hamgr.cli.manifest import parts
 from hamgr.cli.manifest.places import Bucket
 from hamgr.cli.manifest.source import Source
+from hamgr.keep_data.dumps.findings import DUMP, LABEL_DUMP, UPLOAD
 from hamgr.kube.objects import Obj
-from hamgr.resources.reports.dumps import DUMP, LABEL_DUMP, UPLOAD
 
 _LONGEST_DUMP_S = 12 * 3600  # a Job that hangs must not hold up the next night's
 # A Job's later pods find its dump by this, so a retry repeats only the upload.

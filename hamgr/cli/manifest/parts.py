@@ -5,10 +5,10 @@ from pathlib import Path
 
 from hamgr.cli.manifest.places import Bucket
 from hamgr.cli.manifest.source import Source
+from hamgr.keep_data.dumps.findings import LABEL_DUMP
 from hamgr.kube.expansion import escape_references
 from hamgr.kube.helper_pods import copy_container_fields, copy_pod_fields
 from hamgr.kube.objects import Obj
-from hamgr.resources.reports.dumps import LABEL_DUMP
 
 DUMPS = "/dumps"
 RCLONE_KEY = "rclone.conf"

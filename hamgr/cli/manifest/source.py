@@ -16,6 +16,7 @@ from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pairs import list_pairs
 from hamgr.cluster.tree import primitives, values_of
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.keep_data.dumps.findings import name_dumps
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, SECRET, SERVICE, Obj, listed_in, name_of
@@ -26,7 +27,6 @@ from hamgr.resources.adoption.pair_pod import find_server
 from hamgr.resources.adoption.read_service import find_service_port, find_sql_port, list_read_resources
 from hamgr.resources.adoption.resources import find_application
 from hamgr.resources.adoption.workload import Workload
-from hamgr.resources.reports.dumps import name_dumps
 
 _USUAL_PORT = 3306
 _MYSQL_IMAGE = re.compile(r"(.*/)?(mysql|percona)(-server)?([:@][^/]*)?")

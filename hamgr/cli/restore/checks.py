@@ -5,6 +5,7 @@ from contextlib import suppress
 from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, is_snapshot_source
 from hamgr.cli.snapshots.obstacles import check_controller
 from hamgr.cli.snapshots.subject import Subject, list_fitting_nodes, list_snapshots
+from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 from hamgr.kube.errors import AlreadyExists, Forbidden, Invalid
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -23,7 +24,6 @@ from hamgr.kube.quota import fits_quota
 from hamgr.kube.rights import Right, find_missing
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import find_parent
-from hamgr.protect.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 
 NO_NODE = "Check whether nodes are cordoned. If an autoscaler has emptied its node pool, add a node there first"
 _ENDS_WITH_THE_POD = "kubernetes.io/pvc-protection"

@@ -34,11 +34,11 @@ from hamgr.cli.restore.wording import advise_resuming, describe_result, describe
 from hamgr.cli.screen import fitted, say
 from hamgr.cli.snapshots.command import check_source_name, workload_options
 from hamgr.cli.snapshots.subject import Subject, find_object, read_claim, read_workload, refusing, uses_claim
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of, uid_of
 from hamgr.kube.pods import is_ready
 from hamgr.kube.reclaim import ANNOTATION_RESTORE
-from hamgr.protect.snapshots.snapshot import SnapshotError
 from hamgr.protect.workloads.workload import Workload
 
 

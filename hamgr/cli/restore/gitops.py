@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from hamgr.cli.snapshots.subject import Subject
 from hamgr.doctor.lenders import find_manager
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Kind, Obj, annotations_of, labels_of, listed_in, name_of, namespace_of
-from hamgr.protect.snapshots.snapshot import SnapshotError
 
 _APPLICATION = Kind("Application", "/apis/argoproj.io/v1alpha1", "applications")
 _FLUX_KINDS = {  # by the prefix of the labels that Flux puts on what it deploys

@@ -10,10 +10,10 @@ from hamgr.cli.restore.sources import KeptVolume, Source, name_time
 from hamgr.cli.restore.steps import is_snapshot_source
 from hamgr.cli.snapshots.new_disk import make_claim_spec, recall_claim_spec
 from hamgr.cli.snapshots.subject import Subject, find_object, list_fitting_nodes
+from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError, find_server_image
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import NODE, PV, Obj, labels_of, name_of
-from hamgr.protect.snapshots.snapshot import Snapshot, SnapshotError, find_server_image
 
 
 @dataclass(frozen=True, slots=True)

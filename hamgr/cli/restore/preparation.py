@@ -11,13 +11,13 @@ from hamgr.cli.restore.sources import KeptVolume, Source
 from hamgr.cli.screen import say
 from hamgr.cli.snapshots.new_disk import explain_pending, read_ready_snapshot
 from hamgr.cli.snapshots.subject import Subject, find_object
+from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError
 from hamgr.kube.errors import AlreadyExists, Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj, annotations_of, is_terminating, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORED, retain_volume
 from hamgr.kube.snapshots import snapshot_behind
 from hamgr.kube.volumes import is_bound_to, name_bound_volume
-from hamgr.protect.snapshots.snapshot import Snapshot, SnapshotError
 
 LOOK_S = 0.2
 SELECTED_NODE = "volume.kubernetes.io/selected-node"

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.objects import Obj, annotations_of, fingerprint, labels_of, name_of
 from hamgr.kube.reclaim import ANNOTATION_RESTORE
 from hamgr.nesting import load_json
-from hamgr.protect.snapshots.snapshot import SnapshotError
 
 SWAPPED = ""
 """The workload's annotation right after the swap. Unlike a removal, Kubernetes copies it to the present ReplicaSet.

@@ -5,13 +5,13 @@ from contextlib import suppress
 from hamgr.api.incident import text_of
 from hamgr.cli.restore.record import STAGING_PREFIX, Record
 from hamgr.cli.snapshots.subject import Subject, find_claim_template, find_object
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj, annotations_of, name_of, namespace_of, revision_of, uid_of
 from hamgr.kube.occupants import parse_amount
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORED
-from hamgr.protect.snapshots.snapshot import SnapshotError
 
 ANNOTATION_ORIGIN = "hamgr.io/from-snapshot"
 _ANNOTATION_CAPACITY = "hamgr.io/true-capacity"

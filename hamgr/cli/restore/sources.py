@@ -11,11 +11,11 @@ from hamgr.cli.restore.record import name_staging_claim
 from hamgr.cli.restore.reservation import ANNOTATION_ORIGIN, read_capacity, read_data_time
 from hamgr.cli.snapshots.new_disk import read_ready_snapshot
 from hamgr.cli.snapshots.subject import Subject, find_object, find_snapshot, list_all_snapshots
+from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError
 from hamgr.kube.claim_marks import ANNOTATION_COPY, STALE
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, Obj, annotations_of, is_terminating, name_of
 from hamgr.kube.reclaim import ANNOTATION_RESTORED, is_retained
-from hamgr.protect.snapshots.snapshot import Snapshot, SnapshotError
 
 _VOLUME = "pv/"
 

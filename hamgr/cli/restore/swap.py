@@ -15,6 +15,7 @@ from hamgr.cli.screen import say
 from hamgr.cli.snapshots.new_disk import explain_pending
 from hamgr.cli.snapshots.revisions import annotate_revisions
 from hamgr.cli.snapshots.subject import Subject, find_object, has_pod_for
+from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 from hamgr.kube.claim_marks import ANNOTATION_COPY
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -32,7 +33,6 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import delete_gracefully, has_ended, is_ready, judge_pod
 from hamgr.kube.reclaim import ANNOTATION_RESTORE, retain_volume
 from hamgr.kube.volumes import name_bound_volume
-from hamgr.protect.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 
 
 class OvertakenError(SnapshotError):

@@ -25,10 +25,7 @@ from hamgr.cli.snapshots.subject import Subject, list_snapshots, read_claim, rea
 from hamgr.cli.snapshots.taking import list_limits, read_class, take_snapshot
 from hamgr.cli.snapshots.testing import choose_snapshot, try_snapshot
 from hamgr.doctor.lenders import find_manager
-from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import annotations_of, labels_of, name_of
-from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.protect.snapshots.schedule import (
+from hamgr.keep_data.snapshots.schedule import (
     ANNOTATION_CLASS,
     ANNOTATION_ENDED,
     ANNOTATION_EVERY,
@@ -38,6 +35,9 @@ from hamgr.protect.snapshots.schedule import (
     parse_interval,
     read_schedule,
 )
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import annotations_of, labels_of, name_of
+from hamgr.kube.workloads import LABEL_PROTECT
 
 TAKE, _OFF = "take", "off"
 

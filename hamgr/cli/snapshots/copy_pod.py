@@ -11,10 +11,10 @@ from pathlib import Path
 
 lazy from kubernetes.utils.quantity import parse_quantity
 
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.affinity import copy_node_rules
 from hamgr.kube.objects import Obj, listed_in
 from hamgr.kube.pods import node_of
-from hamgr.protect.snapshots.snapshot import SnapshotError
 from hamgr.protect.workloads.commit_sync.container import is_within, join_path
 from hamgr.protect.workloads.commit_sync.mysql import list_start_options
 from hamgr.protect.workloads.known_images import MYSQL

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from hamgr.api.incident import text_of
 from hamgr.cli.render.table import table
 from hamgr.cli.render.times import name_moment
-from hamgr.protect.snapshots.snapshot import Snapshot
+from hamgr.keep_data.snapshots.snapshot import Snapshot
 
 _TITLES = ("SNAPSHOT", "TAKEN", "STATE", "BY", "TESTED")
 

@@ -4,12 +4,12 @@ from contextlib import suppress
 
 from hamgr.cli.scratch import explain_unused_volume
 from hamgr.cli.snapshots.subject import WITHOUT_SERVER, Subject, find_object, find_snapshot
+from hamgr.keep_data.snapshots.snapshot import ANNOTATION_CLAIM, Snapshot, SnapshotError
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import EVENT, PV, STORAGE_CLASS, Obj, annotations_of, name_of, namespace_of, uid_of
 from hamgr.kube.snapshots import class_of, derive_class_kind, new_claim
 from hamgr.nesting import load_json
-from hamgr.protect.snapshots.snapshot import ANNOTATION_CLAIM, Snapshot, SnapshotError
 
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 

@@ -4,11 +4,11 @@ from contextlib import suppress
 
 from hamgr.cli.snapshots.new_disk import choose_storage_class
 from hamgr.cli.snapshots.subject import Subject
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import controller_of, name_of
 from hamgr.kube.volumes import claims_of_set
-from hamgr.protect.snapshots.snapshot import SnapshotError
 
 
 def explain_lasting_obstacle(kube: Kube, subject: Subject, driver: str) -> str:

@@ -9,11 +9,11 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import published
 from hamgr.cli.snapshots.revisions import annotate_revisions
 from hamgr.cli.snapshots.subject import Subject
+from hamgr.keep_data.snapshots.schedule import Schedule
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PVC, labels_of, name_of
 from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.protect.snapshots.schedule import Schedule
-from hamgr.protect.snapshots.snapshot import SnapshotError
 from hamgr.protect.workloads.workload import Workload
 from hamgr.store.store import Store
 

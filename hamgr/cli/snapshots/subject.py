@@ -8,6 +8,7 @@ from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
 from hamgr.cli.protect import read_object
 from hamgr.cli.restart_wait import list_pods
+from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError, choose_claim, sort_newest_first
 from hamgr.kube.affinity import is_tolerated, why_not_for_pod, why_not_for_volume
 from hamgr.kube.claim_marks import MEMBER, read_marks
 from hamgr.kube.connection import find_namespace
@@ -20,7 +21,6 @@ from hamgr.kube.reclaim import is_being_restored
 from hamgr.kube.snapshots import NO_SNAPSHOT_API, find_snapshot_kind
 from hamgr.kube.volumes import claims_of, claims_of_set, find_bound_pv
 from hamgr.kube.workloads import ANNOTATION_PAIR, WORDS, WORKLOAD_KINDS, is_adopted
-from hamgr.protect.snapshots.snapshot import Snapshot, SnapshotError, choose_claim, sort_newest_first
 from hamgr.protect.workloads.workload import Workload, parse_reference
 
 WITHOUT_SERVER = "with `replicas: 0` so that no server starts on an empty disk"

@@ -8,11 +8,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.polling import await_no_reason
 from hamgr.cli.screen import say
 from hamgr.cli.snapshots.subject import Subject
-from hamgr.kube.errors import AlreadyExists, NotFound
-from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import Obj, name_of
-from hamgr.kube.snapshots import NO_SNAPSHOT_API, create_snapshot, derive_class_kind, find_snapshot_kind
-from hamgr.protect.snapshots.snapshot import (
+from hamgr.keep_data.snapshots.snapshot import (
     CONFIRMED_WITHIN_S,
     MANUAL,
     Snapshot,
@@ -20,6 +16,10 @@ from hamgr.protect.snapshots.snapshot import (
     choose_class,
     make_snapshot,
 )
+from hamgr.kube.errors import AlreadyExists, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import Obj, name_of
+from hamgr.kube.snapshots import NO_SNAPSHOT_API, create_snapshot, derive_class_kind, find_snapshot_kind
 
 _LOOK_S = 0.3
 

@@ -13,11 +13,11 @@ from hamgr.cli.screen import say
 from hamgr.cli.snapshots.copy_pod import NO_SIDECARS, Copy, find_server, make_copy
 from hamgr.cli.snapshots.new_disk import explain_pending, make_claim_spec, read_ready_snapshot, recall_claim_spec
 from hamgr.cli.snapshots.subject import Subject, find_object, list_snapshots
+from hamgr.keep_data.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot, SnapshotError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, POD, PVC, Obj, uid_of
 from hamgr.kube.pods import PodState, judge_pod
 from hamgr.kube.volumes import name_bound_volume
-from hamgr.protect.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot, SnapshotError
 
 _LOOK_S = 0.5
 _ENDED_BY_ITSELF = 1  # the exit code of start_copy.sh for that, or if there is no database

@@ -35,11 +35,11 @@ from hamgr.fencing.fencer.records import Confirmation
 from hamgr.fencing.fencer.topology import LevelConfig, follows_driver
 from hamgr.fencing.fencer.unfence import unfence_by_order
 from hamgr.fencing.local_targets import add_local_resources
+from hamgr.keep_data.disks.watch import DiskWatch
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import OUT_OF_SERVICE
-from hamgr.leader.disks.watch import DiskWatch
 from hamgr.leader.requests.alerts import send_test_alert
 from hamgr.leader.requests.debugging import Debugging
 from hamgr.leader.requests.drills import Drills

@@ -11,8 +11,8 @@ from fixtures.databases import AS_ROOT, Database, install_with_accounts, needs_m
 from hamgr_sandbox.images.mariadb import SERVERS
 
 from hamgr.cli.snapshots.copy_pod import find_server, make_copy
+from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET
-from hamgr.protect.snapshots.snapshot import SnapshotError
 from hamgr.protect.workloads.workload import Workload
 
 DATA = {"name": "data", "persistentVolumeClaim": {"claimName": "production"}}

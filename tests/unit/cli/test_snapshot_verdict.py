@@ -5,8 +5,8 @@ from fixtures.snapshot_world import DB, open_world
 
 from hamgr.cli.scratch import SNAPSHOT_TEST, TRIAL, begin_scratch, find_scratches
 from hamgr.cli.snapshots import testing
+from hamgr.keep_data.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot
 from hamgr.kube.objects import POD, PV, PVC, name_of
-from hamgr.protect.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot
 
 EARLIER = "2026-01-01T00:00:00Z"
 

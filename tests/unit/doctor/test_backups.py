@@ -6,7 +6,7 @@ from fixtures.checked_world import CheckedWorld
 from hamgr.api.codes import DUMPS_UNSEEN
 from hamgr.api.status import AdoptedWorkload, DumpStatus, Finding, StatusDoc
 from hamgr.doctor.backups import check_backups
-from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
+from hamgr.keep_data.snapshots.schedule import ANNOTATION_EVERY
 
 DATABASE = "default/deployment/db"
 

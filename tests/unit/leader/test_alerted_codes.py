@@ -8,10 +8,10 @@ from fixtures.pair_status import DIFFERS, PAIR, STOPPED, show_pair
 
 from hamgr.api.codes import CODES, MOVING, NOTICE, WORKLOAD, YES
 from hamgr.api.status import Finding, SnapshotStatus, StatusDoc, WorkloadStatus
+from hamgr.keep_data.snapshots.keeper import _state_schedule
 from hamgr.leader.alerting.etcd import ALL_CLEARS
 from hamgr.leader.alerting.failovers import MISTAKES
 from hamgr.leader.alerting.risks import AT_RISK
-from hamgr.protect.snapshots.keeper import _state_schedule
 
 DB = "default/deployment/db"
 

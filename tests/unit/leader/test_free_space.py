@@ -9,9 +9,9 @@ from hamgr.api.verdict import Verdicts
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.daemon.metrics import cluster_metrics
+from hamgr.keep_data.disks.readings import EXPIRES_S
+from hamgr.keep_data.disks.space import ANNOTATION_MIN_FREE
 from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, STORAGE_CLASS
-from hamgr.leader.disks.readings import EXPIRES_S
-from hamgr.leader.disks.space import ANNOTATION_MIN_FREE
 from hamgr.web import pages
 from hamgr.web.source import Record
 

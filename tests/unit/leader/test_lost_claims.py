@@ -6,9 +6,9 @@ import pytest
 from fixtures.disk_world import CLAIM, DB, DiskWorld
 
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.keep_data.disks.claims import REMEMBER_S
 from hamgr.kube.objects import DEPLOYMENT, LABEL_TRIAL, PV, PVC
 from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORE, ANNOTATION_RESTORED
-from hamgr.leader.disks.claims import REMEMBER_S
 
 RESTORE = f"`kubectl hamgr restore {DB} --from pv/a`"
 

@@ -8,11 +8,11 @@ from hamgr_sandbox.snapshotter import CLASSES, SNAPSHOT_CLASS
 from hamgr.api.incident import text_of
 from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.cli.render.disks import summarize_snapshots
+from hamgr.keep_data.snapshots.keeper import _summarize
+from hamgr.keep_data.snapshots.schedule import Schedule, explain_delay, is_due, list_expired, select_scheduled
+from hamgr.keep_data.snapshots.snapshot import Snapshot
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.objects import name_of, uid_of
-from hamgr.protect.snapshots.keeper import _summarize
-from hamgr.protect.snapshots.schedule import Schedule, explain_delay, is_due, list_expired, select_scheduled
-from hamgr.protect.snapshots.snapshot import Snapshot
 
 HOUR, DAY, WORKLOAD = 3600, 86400, "default/deployment/db"
 

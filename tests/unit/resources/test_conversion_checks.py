@@ -6,9 +6,9 @@ import pytest
 from fixtures.mode_world import Killed, World
 
 from hamgr.api.status import DiskStatus
+from hamgr.keep_data.snapshots.schedule import ANNOTATION_EVERY
 from hamgr.kube.objects import PV, PVC
 from hamgr.kube.workloads import PROTECTED
-from hamgr.protect.snapshots.schedule import ANNOTATION_EVERY
 
 SCHEDULE = {ANNOTATION_EVERY: "24h"}
 

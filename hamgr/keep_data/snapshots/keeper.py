@@ -10,6 +10,28 @@ from hamgr.api.codes import SCHEDULE_LOST, SNAPSHOT_FAILED, SNAPSHOT_LATE
 from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition, Occasion
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import Finding, SnapshotStatus, StatusDoc, some_of
+from hamgr.keep_data.snapshots.known_schedules import KnownSchedules
+from hamgr.keep_data.snapshots.schedule import (
+    ANNOTATION_EVERY,
+    ANNOTATION_KEEP,
+    Schedule,
+    explain_delay,
+    explain_failure,
+    is_due,
+    list_expired,
+    read_schedule,
+    select_scheduled,
+)
+from hamgr.keep_data.snapshots.snapshot import (
+    LABEL_SNAPSHOT,
+    SCHEDULED,
+    Snapshot,
+    SnapshotError,
+    choose_claim,
+    choose_class,
+    make_snapshot,
+    sort_newest_first,
+)
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.install import advise_upgrade
@@ -25,28 +47,6 @@ from hamgr.kube.snapshots import (
     snapshot_behind,
 )
 from hamgr.kube.volumes import was_bound
-from hamgr.protect.snapshots.known_schedules import KnownSchedules
-from hamgr.protect.snapshots.schedule import (
-    ANNOTATION_EVERY,
-    ANNOTATION_KEEP,
-    Schedule,
-    explain_delay,
-    explain_failure,
-    is_due,
-    list_expired,
-    read_schedule,
-    select_scheduled,
-)
-from hamgr.protect.snapshots.snapshot import (
-    LABEL_SNAPSHOT,
-    SCHEDULED,
-    Snapshot,
-    SnapshotError,
-    choose_claim,
-    choose_class,
-    make_snapshot,
-    sort_newest_first,
-)
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 from hamgr.store.shared import StoredRecord

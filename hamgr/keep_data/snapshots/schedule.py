@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from hamgr.api.spans import span
+from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError, sort_newest_first
 from hamgr.kube.objects import annotations_of, is_terminating, namespace_of
-from hamgr.protect.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError, sort_newest_first
 
 ANNOTATION_EVERY = "hamgr.io/snapshot-every"
 ANNOTATION_KEEP = "hamgr.io/snapshot-keep"

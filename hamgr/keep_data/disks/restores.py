@@ -10,13 +10,13 @@ from hamgr.api.data_verdict import DataVerdict
 from hamgr.api.downtimes import Downtime
 from hamgr.api.incident import text_of
 from hamgr.api.status import Finding
+from hamgr.keep_data.disks.claims import ClaimRecord, spell_restore
 from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of, namespace_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import is_ready
 from hamgr.kube.reclaim import ANNOTATION_DATA_AS_OF, ANNOTATION_RESTORED, is_being_restored, name_restored_claim
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import format_id
-from hamgr.leader.disks.claims import ClaimRecord, spell_restore
 from hamgr.protect.workloads.catalog import Catalog
 
 UNFINISHED_AFTER_S = 90.0

@@ -11,17 +11,17 @@ from hamgr.api.bounds import LAST_TIME
 from hamgr.api.codes import CLAIM_ERASED, CLAIM_LOST, CLAIM_REPLACED, NOTICE, look_up
 from hamgr.api.status import AdoptedWorkload, StatusDoc
 from hamgr.cib.typed import parse_value
+from hamgr.keep_data.disks import subjects
+from hamgr.keep_data.disks.claims import ClaimRecord, ClaimWatch
+from hamgr.keep_data.disks.growing import GrowthAdvice
+from hamgr.keep_data.disks.readings import UsageReader
+from hamgr.keep_data.disks.restores import Restore, RestoreWatch
+from hamgr.keep_data.disks.space import SpaceRecord
+from hamgr.keep_data.disks.space_watch import SpaceWatch
+from hamgr.keep_data.disks.subjects import Subject
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC
 from hamgr.kube.volumes import Claim
-from hamgr.leader.disks import subjects
-from hamgr.leader.disks.claims import ClaimRecord, ClaimWatch
-from hamgr.leader.disks.growing import GrowthAdvice
-from hamgr.leader.disks.readings import UsageReader
-from hamgr.leader.disks.restores import Restore, RestoreWatch
-from hamgr.leader.disks.space import SpaceRecord
-from hamgr.leader.disks.space_watch import SpaceWatch
-from hamgr.leader.disks.subjects import Subject
 from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload, parse_reference
 from hamgr.store.errors import StoreFull, Unreadable

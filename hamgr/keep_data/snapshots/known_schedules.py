@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from contextlib import suppress
 
+from hamgr.keep_data.snapshots.schedule import ANNOTATION_ENDED, ANNOTATION_EVERY
 from hamgr.kube.objects import annotations_of
-from hamgr.protect.snapshots.schedule import ANNOTATION_ENDED, ANNOTATION_EVERY
 from hamgr.protect.workloads.workload import Workload
 from hamgr.store.errors import StoreFull, Unreadable
 from hamgr.store.shared import StoredRecord

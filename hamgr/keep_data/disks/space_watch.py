@@ -9,14 +9,14 @@ from hamgr.api.codes import DISK_FILLING, DISK_FULL, DISK_LOW, USAGE_UNKNOWN
 from hamgr.api.conditions import UNKNOWN, WELL, Condition, Occasion
 from hamgr.api.sizes import format_size
 from hamgr.api.status import DiskStatus, Finding, some_of
+from hamgr.keep_data.disks import space
+from hamgr.keep_data.disks.growing import GrowthAdvice
+from hamgr.keep_data.disks.readings import Readings
+from hamgr.keep_data.disks.space import ANNOTATION_MIN_FREE, HOUR_S, Level, Limit, SpaceRecord
+from hamgr.keep_data.disks.subjects import Subject
 from hamgr.kube.objects import PVC, Obj, annotations_of
 from hamgr.kube.volume_stats import Usage
 from hamgr.kube.volumes import Claim
-from hamgr.leader.disks import space
-from hamgr.leader.disks.growing import GrowthAdvice
-from hamgr.leader.disks.readings import Readings
-from hamgr.leader.disks.space import ANNOTATION_MIN_FREE, HOUR_S, Level, Limit, SpaceRecord
-from hamgr.leader.disks.subjects import Subject
 from hamgr.protect.workloads.catalog import Catalog
 
 _CODES = {Level.FILLING: DISK_FILLING, Level.LOW: DISK_LOW, Level.FULL: DISK_FULL}

@@ -9,10 +9,10 @@ from hamgr.api.codes import DUMP_FAILED, DUMP_OVERDUE, DUMPS_UNSEEN
 from hamgr.api.conditions import TROUBLE, UNKNOWN, WELL, Condition
 from hamgr.api.incident import text_of
 from hamgr.api.status import DumpStatus, Finding, StatusDoc, some_of
+from hamgr.keep_data.dumps.findings import LABEL_DUMP, SUSPENDED, DumpState, judge_dumps, name_dumps
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CRON_JOB, JOB, Obj, is_terminating, labels_of, uid_of
-from hamgr.resources.reports.dumps import LABEL_DUMP, SUSPENDED, DumpState, judge_dumps, name_dumps
 from hamgr.threads.chore import Chore
 
 REMIND_S = 86400.0

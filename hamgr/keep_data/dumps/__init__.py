@@ -1,0 +1,1 @@
+"""Warn of a dump that has failed or is overdue."""
