@@ -53,7 +53,7 @@ class InstanceAudit(SetAccess):
         return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
 
     def _audit_damage(self, ctx: ActionContext, damage: Damage, *, is_primary: bool) -> Findings:
-        pod = next(self._running(ctx, ctx.number or 0), None)
+        pod = next(self.list_pods(ctx, ctx.number or 0), None)
         if not damage or pod is None:
             return Findings()
         if not damage.is_certain:
@@ -65,7 +65,7 @@ class InstanceAudit(SetAccess):
 
     def _find_exposure(self, ctx: ActionContext) -> str | None:
         """Return which Services send clients to this replica regardless of its role, with the remedy."""
-        services, pods = access(ctx).cache.list(SERVICE, ctx.text("namespace")), self._running(ctx, ctx.number or 0)
+        services, pods = access(ctx).cache.list(SERVICE, ctx.text("namespace")), self.list_pods(ctx, ctx.number or 0)
         return "; ".join(why for pod in pods for why in explain_exposure(services, pod, port_of(ctx))) or None
 
     def _audit_directories(self, ctx: ActionContext, session: Session | None) -> Findings:
@@ -80,14 +80,14 @@ class InstanceAudit(SetAccess):
 
     def _audit_init_file(self, ctx: ActionContext, *, may_ask: bool) -> Findings:
         """Warn of an init_file in my.cnf, asking each pod once. Running it on every server could make them differ."""
-        if (pod := next(self._running(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
             return Findings()
         uid, due, path = self._init_files.get(ctx.instance, ("", 0.0, ""))
         if uid != uid_of(pod):
             due, path = ctx.clock() + _SPACE_EVERY_S / 4, ""  # later, so that it does not slow a failover
         if may_ask and ctx.clock() >= due:
             try:
-                due, path = inf, ignored_init_file(self._sidecar(ctx, pod, self._group(ctx).terms.password))
+                due, path = inf, ignored_init_file(self.reach_sidecar(ctx, pod, self.build_group(ctx).terms.password))
             except (OSError, ValueError, KeyError, KubeError) as error:
                 ctx.log.warning("init_file_not_checked", error=said(error))
                 due = ctx.clock() + _SIDECAR_RETRY_S
@@ -99,7 +99,7 @@ class InstanceAudit(SetAccess):
         return Findings(problems=(problem,) if path else ())
 
     def _audit_tag(self, ctx: ActionContext, status: ServerStatus) -> Findings:
-        pod = next(self._running(ctx, ctx.number or 0), None)
+        pod = next(self.list_pods(ctx, ctx.number or 0), None)
         if pod is None or not lacks_series(server := find_server(pod["spec"], ctx.text("container"))):
             return Findings()
         remedy = f"Name the series {name_series(status.version)} in the tag, or add a digest"
@@ -108,7 +108,7 @@ class InstanceAudit(SetAccess):
     def _audit_commit_guard(self, ctx: ActionContext, status: ServerStatus) -> Findings:
         if self._since(f"{ctx.instance} has no commit guard", not status.has_commit_guard) <= _GUARD_RECONNECT_S:
             return Findings()
-        if all(map(has_commit_guard, self._running(ctx, ctx.number or 0))):
+        if all(map(has_commit_guard, self.list_pods(ctx, ctx.number or 0))):
             problem = f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}"
             return Findings(problems=(problem,))
         return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: hamgr's `restart` of the set adds it",))

@@ -33,7 +33,7 @@ class DivergenceLedger(SetAccess):
 
         Return None while a file is being written, which a restart would cut short.
         """
-        pod = next(self._running(ctx, ctx.number or 0), None)
+        pod = next(self.list_pods(ctx, ctx.number or 0), None)
         if pod is None:
             return {}
         files: dict[str, Summary] = {}
@@ -70,7 +70,7 @@ class DivergenceLedger(SetAccess):
             return known
         silent = f"the sidecar has not reported on {file}"
         try:
-            summary, until = ledger_entry(self._sidecar(ctx, pod, key), name, beyond), inf
+            summary, until = ledger_entry(self.reach_sidecar(ctx, pod, key), name, beyond), inf
             self._since(silent, False)
         except (OSError, ValueError, KeyError, KubeError) as error:
             if isinstance(error, TimeoutError) and self._since(silent, True) < _BUSY_S:

@@ -39,7 +39,7 @@ class LogSpace(SetAccess):
     ) -> tuple[ActionResult, Findings]:
         """Return the result with any purge, and the findings about the logs. Raises what sessions raise."""
         keeper = self._log_keepers.setdefault(ctx.instance, LogKeeper(ctx.clock()))
-        pod = next(self._running(ctx, group.me), None)
+        pod = next(self.list_pods(ctx, group.me), None)
         if pod is None or status.is_stalled:
             return result, keeper.findings
         disk = Disk(
@@ -57,7 +57,7 @@ class LogSpace(SetAccess):
 
     def _measure_disk(self, ctx: ActionContext, pod: Obj, key: str) -> DiskSpace | None:
         try:
-            return measure_disk(self._sidecar(ctx, pod, key)) if reports_space(pod) else None
+            return measure_disk(self.reach_sidecar(ctx, pod, key)) if reports_space(pod) else None
         except (OSError, ValueError, KeyError, KubeError) as error:
             ctx.log.warning("disk_not_measured", error=said(error))
             return None

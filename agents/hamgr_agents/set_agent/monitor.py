@@ -157,7 +157,7 @@ class InstanceMonitor(
 
         It never reports a failure, because a recovery without the API server would stop halfway.
         """
-        here = (pod for pod in self._running(ctx, ctx.number or 0) if node_of(pod) == ctx.node)
+        here = (pod for pod in self.list_pods(ctx, ctx.number or 0) if node_of(pod) == ctx.node)
         if not ctx.interval_ms or (pod := next(here, None)) is None or reports_as(pod) is None:
             return None
         answer = self.ask(ctx, pod)
@@ -171,9 +171,9 @@ class InstanceMonitor(
         primary = next((peer.pod_ip for peer in ctx.peers if peer.role == PROMOTED), "")
         try:
             if PARTING in ctx.meta:
-                part_from_lost_primary(self._group(ctx))
+                part_from_lost_primary(self.build_group(ctx))
                 return ActionResult(Ocf.NOT_RUNNING, "the primary's node is being fenced")
-            login = self._locate(ctx, ctx.number or 0, ctx.label)
+            login = self.locate(ctx, ctx.number or 0, ctx.label)
             with Session(login) as session:
                 receives = still_receives(session, primary, port_of(ctx))
             if not receives and UNWATCHED not in ctx.meta:
@@ -198,7 +198,7 @@ class InstanceMonitor(
             with self._guard:
                 self._pending_events[ctx.instance] = ctx.flag("events")
             try:
-                self._apply_event_setting(ctx, self._group(ctx))
+                self._apply_event_setting(ctx, self.build_group(ctx))
             except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, KubeError) as error:
                 return ActionResult(Ocf.OK, f"the next monitor will set its event scheduler: {said(error)}")
         return super().reload_agent(ctx)
@@ -220,7 +220,7 @@ class InstanceMonitor(
         """Keep a server that answers in its role. What hinders that is reported, and is no failure of the resource."""
         turn = _Turn(ctx, result)
         try:
-            group = self._group(ctx)
+            group = self.build_group(ctx)
             status = self._read_server(turn, group)
             self._maintain_settings(turn, group, status)
             if not ctx.interval_ms and not status.read_only:  # a probe only looks
@@ -314,7 +314,7 @@ class InstanceMonitor(
         score = self._choose_score(ctx, record, state)
         attributes = dict(instance_attributes(ctx, score, state.summary, state.reads, state.kind))
         saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
-        _, marks = self._read_marks(ctx, group.me)
+        _, marks = self.read_marks(ctx, group.me)
         own_rows = explain_own_rows(group, record, status)
         reseed = judge_reseed(
             state,

@@ -30,7 +30,7 @@ class StrayWrites(SetAccess):
 
         This must happen before the replica follows again, which ends the order.
         """
-        claim, marks = self._read_marks(ctx, group.me)
+        claim, marks = self.read_marks(ctx, group.me)
         order = ctx.meta.get("order_reseed", "")
         if marks.stray_writes and is_ordered_by_operator(order) and group.seed(group.me) == order:
             _annotate(ctx, claim, ANNOTATION_STRAY, None)
@@ -40,7 +40,7 @@ class StrayWrites(SetAccess):
 
         Raises KubeError, and what sessions raise.
         """
-        claim, marks = self._read_marks(ctx, group.me)
+        claim, marks = self.read_marks(ctx, group.me)
         if not marks.exposed_by:
             self._misrouted.pop(ctx.instance, None)
             return state

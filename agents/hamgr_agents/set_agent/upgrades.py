@@ -33,7 +33,7 @@ class SystemTableUpgrades(SetAccess):
 
     def upgrade_tables(self, ctx: ActionContext) -> ActionResult:
         """Upgrade this server's system tables if they need it. The server keeps running, in its role."""
-        if (pod := next(self._running(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
             return ActionResult(Ocf.ERR_GENERIC, "it has no running pod")
         if self._is_changing_image(ctx, pod):
             return ActionResult(Ocf.ERR_GENERIC, "the servers run different images, so finish their restart first")
@@ -49,7 +49,7 @@ class SystemTableUpgrades(SetAccess):
 
     def _find_old_tables(self, ctx: ActionContext, status: ServerStatus) -> str | None:
         """Return the server's series if its system tables are older, unless a new image is still being rolled out."""
-        if (pod := next(self._running(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
             return None
         server = uid_of(pod), status.version
         known, due, release = self._table_releases.get(ctx.instance, (None, 0.0, ""))
@@ -67,8 +67,8 @@ class SystemTableUpgrades(SetAccess):
         return name_series(status.version) if is_old else None
 
     def _is_changing_image(self, ctx: ActionContext, pod: Obj) -> bool:
-        pods = (pod, *(each for peer in ctx.peers for each in self._running(ctx, peer.number) if has_run(each)))
+        pods = (pod, *(each for peer in ctx.peers for each in self.list_pods(ctx, peer.number) if has_run(each)))
         return len({find_server(each["spec"], ctx.text("container"))["image"] for each in pods}) > 1
 
     def _reach_sidecar(self, ctx: ActionContext, pod: Obj) -> Sidecar:
-        return self._sidecar(ctx, pod, self._group(ctx).terms.password)
+        return self.reach_sidecar(ctx, pod, self.build_group(ctx).terms.password)

@@ -226,10 +226,10 @@ def test_an_api_server_that_is_away_vouches_for_no_disk(monkeypatch: pytest.Monk
         raise Unavailable(0, "Unavailable", "no answer")
 
     agent, pod = ReplicatedMariaDbAgent(), {"spec": TEMPLATE["spec"]}
-    monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
+    monkeypatch.setattr(agent, "list_pods", lambda *_: iter([pod]))
     monkeypatch.setattr("hamgr_agents.set_agent.access.volume_behind", away)
     with pytest.raises(Unavailable):
-        agent._disk(context(Record()), 1)
+        agent.identify_disk(context(Record()), 1)
 
 
 def starting(*, prepares: bool) -> dict[str, Any]:
