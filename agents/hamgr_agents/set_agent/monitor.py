@@ -97,13 +97,12 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(
-    InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, LogSpace, StrayWrites, SystemTableUpgrades
-):
+class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, LogSpace, SystemTableUpgrades):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
         super().__init__()
+        self._stray_writes = StrayWrites(self)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -299,10 +298,10 @@ class InstanceMonitor(
         self, turn: _Turn, group: Group, record: SetRecord, status: ServerStatus
     ) -> tuple[SetRecord, State]:
         ctx = turn.ctx
-        self._unmark_new_copy(ctx, group)
+        self._stray_writes.unmark_new_copy(ctx, group)
         state = self._end_late_clients(ctx, group, record, tend_replica(group, self._since))
         if ctx.interval_ms and record.primary != group.me:  # until a promotion, clients have nowhere else to go
-            state = self._end_misrouted_clients(ctx, group, state)
+            state = self._stray_writes.end_misrouted_clients(ctx, group, state)
         record, state, turn.differences = self._compare_with_primary(ctx, group, record, status, state)
         return record, state
 

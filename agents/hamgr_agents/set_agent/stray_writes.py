@@ -18,29 +18,29 @@ from hamgr_agents.set_agent.access import SetAccess, is_ordered_by_operator
 from hamgr_agents.sql import writing
 
 
-class StrayWrites(SetAccess):
+class StrayWrites:
     """Steps of a replica's start and monitor."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, servers: SetAccess) -> None:
+        self._servers = servers
         self._misrouted: dict[str, LateClients] = {}  # by instance, since a Service exposed it
 
-    def _unmark_new_copy(self, ctx: ActionContext, group: Group) -> None:
+    def unmark_new_copy(self, ctx: ActionContext, group: Group) -> None:
         """Clear the mark of stray writes after an operator's reseed. Raises KubeError.
 
         This must happen before the replica follows again, which ends the order.
         """
-        claim, marks = self.read_marks(ctx, group.me)
+        claim, marks = self._servers.read_marks(ctx, group.me)
         order = ctx.meta.get("order_reseed", "")
         if marks.stray_writes and is_ordered_by_operator(order) and group.seed(group.me) == order:
             _annotate(ctx, claim, ANNOTATION_STRAY, None)
 
-    def _end_misrouted_clients(self, ctx: ActionContext, group: Group, state: State) -> State:
+    def end_misrouted_clients(self, ctx: ActionContext, group: Group, state: State) -> State:
         """Disconnect clients that a Service has misrouted, and return the state without reads until they are gone.
 
         Raises KubeError, and what sessions raise.
         """
-        claim, marks = self.read_marks(ctx, group.me)
+        claim, marks = self._servers.read_marks(ctx, group.me)
         if not marks.exposed_by:
             self._misrouted.pop(ctx.instance, None)
             return state
