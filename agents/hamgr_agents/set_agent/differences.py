@@ -11,7 +11,6 @@ from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.settings import server_id
 from hamgr_agents.replication.tending import State
 from hamgr_agents.replication.view import ServerStatus
-from hamgr_agents.set_agent.access import SetAccess
 
 UNCOMPARED = (
     "it was the primary until a failover, and hamgr has not compared it since, so it may have rows that the new "
@@ -22,14 +21,13 @@ _SWITCHOVER_S = 6.0
 _ANSWER_S = 2.0  # the part of a check's time that is kept for its last statements and its answer
 
 
-class ReplicaDifferences(SetAccess):
+class ReplicaDifferences:
     """A replica that differs goes on replicating and acknowledging. It serves no reads, and is not promoted."""
 
     def __init__(self) -> None:
-        super().__init__()
         self._comparisons: dict[str, Comparison] = {}  # by instance
 
-    def _compare_with_primary(
+    def compare_with_primary(
         self, ctx: ActionContext, group: Group, record: SetRecord, status: ServerStatus, state: State
     ) -> tuple[SetRecord, State, Findings]:
         if record.primary in (None, group.me):
@@ -54,7 +52,7 @@ class ReplicaDifferences(SetAccess):
         state = replace(state, summary=state.summary or difference, reads=difference, fit=False)
         return record, state, Findings((risk,)) + findings
 
-    def _require_equal_rows(self, ctx: ActionContext, group: Group, successor: int) -> None:
+    def require_equal_rows(self, ctx: ActionContext, group: Group, successor: int) -> None:
         """Raise Refused if a comparison of a few seconds finds different rows. Raises what sessions raise."""
         comparison = self._comparisons.get(group.names.get(successor, ""))
         within_s = min(_SWITCHOVER_S, ctx.left_s() - _ANSWER_S)

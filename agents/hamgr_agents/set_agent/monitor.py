@@ -302,7 +302,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         state = self._end_late_clients(ctx, group, record, tend_replica(group, self._since))
         if ctx.interval_ms and record.primary != group.me:  # until a promotion, clients have nowhere else to go
             state = self._stray_writes.end_misrouted_clients(ctx, group, state)
-        record, state, turn.differences = self._compare_with_primary(ctx, group, record, status, state)
+        record, state, turn.differences = self._differences.compare_with_primary(ctx, group, record, status, state)
         return record, state
 
     def _report_replica(
