@@ -1,5 +1,6 @@
 """Have an instance's sidecar save the transactions that the set went on without."""
 
+import threading
 from math import inf
 
 from hamgr.kube.errors import KubeError
@@ -15,25 +16,30 @@ from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.init_container import preparation_variable, replaced_by
 from hamgr_agents.sql import said
+from hamgr_agents.timers import Since
 
 _LEDGER_S = 30.0  # the pause before asking a sidecar again that has not answered
 _BUSY_S = 10.0  # how long a silent sidecar is assumed to be writing the ledger
 
 
-class DivergenceLedger(SetAccess):
+class DivergenceLedger:
     """Requests and caches entries of the divergence ledger."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._ledger: dict[tuple[str, bool], tuple[str, Summary, float]] = {}  # each kind's last file, summary, expiry
+    def __init__(self, servers: SetAccess, since: Since) -> None:
+        self._servers = servers
+        self._since = since
+        self._guard = threading.Lock()
+        self._summaries: dict[
+            tuple[str, bool], tuple[str, Summary, float]
+        ] = {}  # each kind's last file, summary, expiry
         self._diverged: dict[str, Entry] = {}  # by instance: the last entry for its errant transactions
 
-    def _read_ledger(self, ctx: ActionContext, state: State, key: str) -> dict[str, str] | None:
+    def report_entries(self, ctx: ActionContext, state: State, key: str) -> dict[str, str] | None:
         """Return the attributes that report the ledger of a replica that is kept out, or of a replaced primary.
 
         Return None while a file is being written, which a restart would cut short.
         """
-        pod = next(self.list_pods(ctx, ctx.number or 0), None)
+        pod = next(self._servers.list_pods(ctx, ctx.number or 0), None)
         if pod is None:
             return {}
         files: dict[str, Summary] = {}
@@ -65,12 +71,12 @@ class DivergenceLedger(SetAccess):
         """Return `ledger_entry`, cached. A sidecar that fails counts as having no such file, and is asked again."""
         slot, file = (ctx.instance, beyond is None), f"{name} of pod {uid_of(pod)}"
         with self._guard:
-            cached, known, until = self._ledger.get(slot, ("", Summary(), 0.0))
+            cached, known, until = self._summaries.get(slot, ("", Summary(), 0.0))
         if cached == file and until > ctx.clock():
             return known
         silent = f"the sidecar has not reported on {file}"
         try:
-            summary, until = ledger_entry(self.reach_sidecar(ctx, pod, key), name, beyond), inf
+            summary, until = ledger_entry(self._servers.reach_sidecar(ctx, pod, key), name, beyond), inf
             self._since(silent, False)
         except (OSError, ValueError, KeyError, KubeError) as error:
             if isinstance(error, TimeoutError) and self._since(silent, True) < _BUSY_S:
@@ -79,7 +85,7 @@ class DivergenceLedger(SetAccess):
             summary, until = Summary(), ctx.clock() + _LEDGER_S
         if summary is not None:
             with self._guard:
-                self._ledger[slot] = file, summary, until
+                self._summaries[slot] = file, summary, until
         return summary
 
 

@@ -97,12 +97,13 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, LogSpace, SystemTableUpgrades):
+class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace, SystemTableUpgrades):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
         super().__init__()
         self._stray_writes = StrayWrites(self)
+        self._ledger = DivergenceLedger(self, self._since)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -312,7 +313,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         ctx, result, findings = turn.ctx, turn.result, turn.findings + turn.differences
         score = self._choose_score(ctx, record, state)
         attributes = dict(instance_attributes(ctx, score, state.summary, state.reads, state.kind))
-        saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
+        saved = self._ledger.report_entries(ctx, state, group.terms.password) if ctx.interval_ms else None
         _, marks = self.read_marks(ctx, group.me)
         own_rows = explain_own_rows(group, record, status)
         reseed = judge_reseed(
