@@ -97,13 +97,14 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace, SystemTableUpgrades):
+class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
         super().__init__()
         self._stray_writes = StrayWrites(self)
         self._ledger = DivergenceLedger(self, self._since)
+        self._upgrades = SystemTableUpgrades(self)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -260,7 +261,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace, Sys
                 turn.drifted = drift.find_drift(session)
                 turn.result, about_logs = self._keep_logs(ctx, group, session, status, turn.result)
                 turn.findings = self._audit(ctx, session, status) + about_logs
-                old_tables = {f"{OLD_TABLES}{ctx.instance}": self._find_old_tables(ctx, status)}
+                old_tables = {f"{OLD_TABLES}{ctx.instance}": self._upgrades.find_old_tables(ctx, status)}
                 turn.result = replace(turn.result, attributes={**turn.result.attributes, **old_tables})
         self._unqueried_since.pop(ctx.instance, None)
         return status

@@ -23,22 +23,22 @@ _AGAIN_S = 60.0  # somebody may run mariadb-upgrade by hand
 _ANSWER_S = 5.0
 
 
-class SystemTableUpgrades(SetAccess):
+class SystemTableUpgrades:
     """The action `upgrade-tables`, and a step of each recurring monitor."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, servers: SetAccess) -> None:
+        self._servers = servers
         # By instance: its pod's UID and its server's version, when to ask the pod next, and the last answer.
         self._table_releases: dict[str, tuple[tuple[str, str], float, str]] = {}
 
     def upgrade_tables(self, ctx: ActionContext) -> ActionResult:
         """Upgrade this server's system tables if they need it. The server keeps running, in its role."""
-        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self._servers.list_pods(ctx, ctx.number or 0), None)) is None:
             return ActionResult(Ocf.ERR_GENERIC, "it has no running pod")
         if self._is_changing_image(ctx, pod):
             return ActionResult(Ocf.ERR_GENERIC, "the servers run different images, so finish their restart first")
         try:
-            with Session(self.login(ctx, pod)) as session:
+            with Session(self._servers.login(ctx, pod)) as session:
                 version = str(session.one("SELECT @@version"))
             until = time.monotonic() + ctx.left_s() - _ANSWER_S
             was_old = upgrade_system_tables(self._reach_sidecar(ctx, pod), version, until)
@@ -47,9 +47,9 @@ class SystemTableUpgrades(SetAccess):
         self._table_releases.pop(ctx.instance, None)
         return ActionResult(Ocf.OK, attributes={UPGRADED_TO: name_series(version)} if was_old else {})
 
-    def _find_old_tables(self, ctx: ActionContext, status: ServerStatus) -> str | None:
+    def find_old_tables(self, ctx: ActionContext, status: ServerStatus) -> str | None:
         """Return the server's series if its system tables are older, unless a new image is still being rolled out."""
-        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self._servers.list_pods(ctx, ctx.number or 0), None)) is None:
             return None
         server = uid_of(pod), status.version
         known, due, release = self._table_releases.get(ctx.instance, (None, 0.0, ""))
@@ -67,8 +67,11 @@ class SystemTableUpgrades(SetAccess):
         return name_series(status.version) if is_old else None
 
     def _is_changing_image(self, ctx: ActionContext, pod: Obj) -> bool:
-        pods = (pod, *(each for peer in ctx.peers for each in self.list_pods(ctx, peer.number) if has_run(each)))
+        pods = (
+            pod,
+            *(each for peer in ctx.peers for each in self._servers.list_pods(ctx, peer.number) if has_run(each)),
+        )
         return len({find_server(each["spec"], ctx.text("container"))["image"] for each in pods}) > 1
 
     def _reach_sidecar(self, ctx: ActionContext, pod: Obj) -> Sidecar:
-        return self.reach_sidecar(ctx, pod, self.build_group(ctx).terms.password)
+        return self._servers.reach_sidecar(ctx, pod, self._servers.build_group(ctx).terms.password)

@@ -21,7 +21,7 @@ def make_pair(monkeypatch, *images):
     pods = [{"metadata": {"uid": image}, "spec": {"containers": [{"name": "db", "image": image}]}} for image in images]
     agent, times = ReplicatedMariaDbAgent(), iter(range(0, 1000, 10))
     agent.list_pods = lambda _ctx, number: iter([pods[number]])
-    agent._reach_sidecar = lambda *_: None
+    agent._upgrades._reach_sidecar = lambda *_: None
     monkeypatch.setattr(upgrades, "has_run", bool)
     peers = (Peer("db:0", 0), Peer("db:1", 1))
     return agent, ActionContext("db", "n1", instance="db:0", peers=peers, clock=times.__next__)
@@ -49,12 +49,12 @@ def test_a_running_pair_has_a_notice_about_a_tag_without_a_series(monkeypatch, i
 def test_old_tables_are_reported_once_both_servers_have_the_image(monkeypatch, release, other, series):
     agent, ctx = make_pair(monkeypatch, "mariadb:12.3", other)
     monkeypatch.setattr(upgrades, "ask_about_system_tables", lambda _: SystemTables(release, "idle", ""))
-    assert agent._find_old_tables(ctx, SERVER) == series
+    assert agent._upgrades.find_old_tables(ctx, SERVER) == series
 
 
 def test_nothing_is_upgraded_while_the_images_differ(monkeypatch):
     agent, ctx = make_pair(monkeypatch, "mariadb:12.3", "mariadb:11.8")
-    result = agent.upgrade_tables(ctx)
+    result = agent._upgrades.upgrade_tables(ctx)
     assert (result.rc, "different images" in result.reason) == (Ocf.ERR_GENERIC, True)
 
 
