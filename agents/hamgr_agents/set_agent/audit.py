@@ -8,7 +8,7 @@ from hamgr.kube.replica_exposure import explain_exposure
 from hamgr.resources.adoption.moving_tag import describe_risk, lacks_series
 from hamgr.resources.adoption.pair_pod import find_server
 from hamgr.resources.executor.agent import ActionContext
-from hamgr_agents.audit import Findings, audit_failover_settings, audit_replication_settings
+from hamgr_agents.audit import Findings, TableAudit, audit_failover_settings, audit_replication_settings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import access
 from hamgr_agents.replication.damage import Damage
@@ -20,6 +20,7 @@ from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.init_container import preparation_variable
 from hamgr_agents.set_agent.parameters import promotes_without_disk
 from hamgr_agents.sql import Session, said
+from hamgr_agents.timers import Since
 
 _GUARD_RECONNECT_S = 10.0
 _SPACE_EVERY_S = 20.0
@@ -31,15 +32,17 @@ _SYNC_COST = (
 _UNGUARDED = "so the set fails over by its disk in spite of `failover: replica`"
 
 
-class InstanceAudit(SetAccess):
+class InstanceAudit:
     """The checks of each recurring monitor."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, servers: SetAccess, since: Since) -> None:
+        self._servers = servers
+        self._since = since
+        self._table_audit = TableAudit()
         self._directories: dict[str, tuple[float, Findings]] = {}  # by instance: the next check, and the last result
         self._init_files: dict[str, tuple[str, float, str]] = {}  # by instance: pod UID, next query, last answer
 
-    def _audit(self, ctx: ActionContext, session: Session, status: ServerStatus) -> Findings:
+    def check_server(self, ctx: ActionContext, session: Session, status: ServerStatus) -> Findings:
         """Return the findings about settings and, on the primary, about its tables and its pod."""
         unless_stalled = None if status.is_stalled else session
         found = Findings(tuple(audit_replication_settings(session))) + self._audit_directories(ctx, unless_stalled)
@@ -52,8 +55,8 @@ class InstanceAudit(SetAccess):
         found += self._audit_init_file(ctx, may_ask=unless_stalled is not None)
         return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
 
-    def _audit_damage(self, ctx: ActionContext, damage: Damage, *, is_primary: bool) -> Findings:
-        pod = next(self.list_pods(ctx, ctx.number or 0), None)
+    def report_damage(self, ctx: ActionContext, damage: Damage, *, is_primary: bool) -> Findings:
+        pod = next(self._servers.list_pods(ctx, ctx.number or 0), None)
         if not damage or pod is None:
             return Findings()
         if not damage.is_certain:
@@ -63,9 +66,12 @@ class InstanceAudit(SetAccess):
         remedy = "Switch over to an undamaged replica, or restore the rows" if is_primary else "Check those rows"
         return Findings((f"{damage}. {remedy} and end this warning with {dismiss}",))
 
-    def _find_exposure(self, ctx: ActionContext) -> str | None:
+    def find_exposure(self, ctx: ActionContext) -> str | None:
         """Return which Services send clients to this replica regardless of its role, with the remedy."""
-        services, pods = access(ctx).cache.list(SERVICE, ctx.text("namespace")), self.list_pods(ctx, ctx.number or 0)
+        services, pods = (
+            access(ctx).cache.list(SERVICE, ctx.text("namespace")),
+            self._servers.list_pods(ctx, ctx.number or 0),
+        )
         return "; ".join(why for pod in pods for why in explain_exposure(services, pod, port_of(ctx))) or None
 
     def _audit_directories(self, ctx: ActionContext, session: Session | None) -> Findings:
@@ -80,14 +86,19 @@ class InstanceAudit(SetAccess):
 
     def _audit_init_file(self, ctx: ActionContext, *, may_ask: bool) -> Findings:
         """Warn of an init_file in my.cnf, asking each pod once. Running it on every server could make them differ."""
-        if (pod := next(self.list_pods(ctx, ctx.number or 0), None)) is None:
+        if (pod := next(self._servers.list_pods(ctx, ctx.number or 0), None)) is None:
             return Findings()
         uid, due, path = self._init_files.get(ctx.instance, ("", 0.0, ""))
         if uid != uid_of(pod):
             due, path = ctx.clock() + _SPACE_EVERY_S / 4, ""  # later, so that it does not slow a failover
         if may_ask and ctx.clock() >= due:
             try:
-                due, path = inf, ignored_init_file(self.reach_sidecar(ctx, pod, self.build_group(ctx).terms.password))
+                due, path = (
+                    inf,
+                    ignored_init_file(
+                        self._servers.reach_sidecar(ctx, pod, self._servers.build_group(ctx).terms.password)
+                    ),
+                )
             except (OSError, ValueError, KeyError, KubeError) as error:
                 ctx.log.warning("init_file_not_checked", error=said(error))
                 due = ctx.clock() + _SIDECAR_RETRY_S
@@ -99,7 +110,7 @@ class InstanceAudit(SetAccess):
         return Findings(problems=(problem,) if path else ())
 
     def _audit_tag(self, ctx: ActionContext, status: ServerStatus) -> Findings:
-        pod = next(self.list_pods(ctx, ctx.number or 0), None)
+        pod = next(self._servers.list_pods(ctx, ctx.number or 0), None)
         if pod is None or not lacks_series(server := find_server(pod["spec"], ctx.text("container"))):
             return Findings()
         remedy = f"Name the series {name_series(status.version)} in the tag, or add a digest"
@@ -108,7 +119,7 @@ class InstanceAudit(SetAccess):
     def _audit_commit_guard(self, ctx: ActionContext, status: ServerStatus) -> Findings:
         if self._since(f"{ctx.instance} has no commit guard", not status.has_commit_guard) <= _GUARD_RECONNECT_S:
             return Findings()
-        if all(map(has_commit_guard, self.list_pods(ctx, ctx.number or 0))):
+        if all(map(has_commit_guard, self._servers.list_pods(ctx, ctx.number or 0))):
             problem = f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}"
             return Findings(problems=(problem,))
         return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: hamgr's `restart` of the set adds it",))

@@ -97,7 +97,7 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
+class InstanceMonitor(InstanceStart, InstanceRoles, LogSpace):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -105,6 +105,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
         self._stray_writes = StrayWrites(self)
         self._ledger = DivergenceLedger(self, self._since)
         self._upgrades = SystemTableUpgrades(self)
+        self._audit = InstanceAudit(self, self._since)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -136,7 +137,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
             return replace(result, rc=result.rc.promoted)
         tended = self._tend_server(ctx, replace(result, rc=Ocf.OK), probes=not ctx.interval_ms)
         if ctx.interval_ms:
-            exposed = self._find_exposure(ctx) if tended.rc is Ocf.OK else None
+            exposed = self._audit.find_exposure(ctx) if tended.rc is Ocf.OK else None
             tended = replace(tended, attributes={**tended.attributes, f"{EXPOSED}{ctx.instance}": exposed})
         if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
             # No test row is written to a replica, and an untended primary already has a more serious warning.
@@ -260,7 +261,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
             if ctx.interval_ms:
                 turn.drifted = drift.find_drift(session)
                 turn.result, about_logs = self._keep_logs(ctx, group, session, status, turn.result)
-                turn.findings = self._audit(ctx, session, status) + about_logs
+                turn.findings = self._audit.check_server(ctx, session, status) + about_logs
                 old_tables = {f"{OLD_TABLES}{ctx.instance}": self._upgrades.find_old_tables(ctx, status)}
                 turn.result = replace(turn.result, attributes={**turn.result.attributes, **old_tables})
         self._unqueried_since.pop(ctx.instance, None)
@@ -277,7 +278,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, InstanceAudit, LogSpace):
 
     def _note_damage(self, turn: _Turn, group: Group, record: SetRecord) -> None:
         ctx, damage = turn.ctx, group.damage(group.me)
-        turn.findings = self._audit_damage(ctx, damage, is_primary=record.primary == group.me) + turn.findings
+        turn.findings = self._audit.report_damage(ctx, damage, is_primary=record.primary == group.me) + turn.findings
         attributes = {**turn.result.attributes, f"{DAMAGED}{ctx.instance}": damage.tables or None}
         turn.result = replace(turn.result, attributes=attributes)
 

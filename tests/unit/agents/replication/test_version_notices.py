@@ -32,7 +32,7 @@ def make_pair(monkeypatch, *images):
 )
 def test_a_running_pair_has_a_notice_about_a_tag_without_a_series(monkeypatch, image, is_noted):
     agent, ctx = make_pair(monkeypatch, image)
-    found = agent._audit_tag(ctx, SERVER)
+    found = agent._audit._audit_tag(ctx, SERVER)
     assert ("Name the series 12.3 in the tag" in str(found.notes), found.problems + found.risks) == (is_noted, ())
 
 
