@@ -26,20 +26,20 @@ _EXPIRY_OPTION = re.compile(r"--(loose[-_])?(binlog[-_]expire[-_]logs[-_]seconds
 _ASK_S = 1.0
 
 
-class LogSpace(SetAccess):
+class LogSpace:
     """A step of each recurring monitor."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, servers: SetAccess) -> None:
+        self._servers = servers
         self._log_keepers: dict[str, LogKeeper] = {}  # by instance
         self._added_logs: dict[str, bool] = {}  # by set, as its workload was last read
 
-    def _keep_logs(
+    def keep_logs(
         self, ctx: ActionContext, group: Group, session: Session, status: ServerStatus, result: ActionResult
     ) -> tuple[ActionResult, Findings]:
         """Return the result with any purge, and the findings about the logs. Raises what sessions raise."""
         keeper = self._log_keepers.setdefault(ctx.instance, LogKeeper(ctx.clock()))
-        pod = next(self.list_pods(ctx, group.me), None)
+        pod = next(self._servers.list_pods(ctx, group.me), None)
         if pod is None or status.is_stalled:
             return result, keeper.findings
         disk = Disk(
@@ -57,7 +57,7 @@ class LogSpace(SetAccess):
 
     def _measure_disk(self, ctx: ActionContext, pod: Obj, key: str) -> DiskSpace | None:
         try:
-            return measure_disk(self.reach_sidecar(ctx, pod, key)) if reports_space(pod) else None
+            return measure_disk(self._servers.reach_sidecar(ctx, pod, key)) if reports_space(pod) else None
         except (OSError, ValueError, KeyError, KubeError) as error:
             ctx.log.warning("disk_not_measured", error=said(error))
             return None

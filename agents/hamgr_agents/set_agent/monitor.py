@@ -97,7 +97,7 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, LogSpace):
+class InstanceMonitor(InstanceStart, InstanceRoles):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -106,6 +106,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, LogSpace):
         self._ledger = DivergenceLedger(self, self._since)
         self._upgrades = SystemTableUpgrades(self)
         self._audit = InstanceAudit(self, self._since)
+        self._log_space = LogSpace(self)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -260,7 +261,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, LogSpace):
             turn.status = status = look(session)
             if ctx.interval_ms:
                 turn.drifted = drift.find_drift(session)
-                turn.result, about_logs = self._keep_logs(ctx, group, session, status, turn.result)
+                turn.result, about_logs = self._log_space.keep_logs(ctx, group, session, status, turn.result)
                 turn.findings = self._audit.check_server(ctx, session, status) + about_logs
                 old_tables = {f"{OLD_TABLES}{ctx.instance}": self._upgrades.find_old_tables(ctx, status)}
                 turn.result = replace(turn.result, attributes={**turn.result.attributes, **old_tables})
