@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from hamgr.resources.executor.agent import ActionContext
 from hamgr.resources.executor.replicas import ReplicaState, ReplicaStatus
 from hamgr.resources.executor.sets import READS, UNTENDED, WRITES, promotion_score
+from hamgr_agents.replication.record import from_json
 
 SCORE_HEIR, SCORE_PRIMARY, SCORE_FIRST, SCORE_BEHIND, SCORE_NEVER = 2000, 1000, 10, 1, "-INFINITY"
 
@@ -39,3 +40,10 @@ def instance_attributes(
         **state_attribute(ctx, message, kind),
         **({f"{READS}{ctx.instance}": reads} if reads else {}),
     }
+
+
+def is_primary_on_record(ctx: ActionContext) -> bool:
+    try:
+        return from_json(ctx.record.read()).primary == (ctx.number or 0)
+    except ValueError:  # nobody is promoted then
+        return False

@@ -29,9 +29,8 @@ class DivergenceLedger:
         self._servers = servers
         self._since = since
         self._guard = threading.Lock()
-        self._summaries: dict[
-            tuple[str, bool], tuple[str, Summary, float]
-        ] = {}  # each kind's last file, summary, expiry
+        # By instance and kind of file: the last file, its summary, and when that expires.
+        self._summaries: dict[tuple[str, bool], tuple[str, Summary, float]] = {}
         self._diverged: dict[str, Entry] = {}  # by instance: the last entry for its errant transactions
 
     def report_entries(self, ctx: ActionContext, state: State, key: str) -> dict[str, str] | None:
