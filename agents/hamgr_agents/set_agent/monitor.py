@@ -314,7 +314,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles):
     ) -> ActionResult:
         """Return the result for a replica, which asks for a new copy of the data if it needs one and may have it."""
         ctx, result, findings = turn.ctx, turn.result, turn.findings + turn.differences
-        score = self._choose_score(ctx, record, state)
+        score = self._scores.choose_score(ctx, record, state)
         attributes = dict(instance_attributes(ctx, score, state.summary, state.reads, state.kind))
         saved = self._ledger.report_entries(ctx, state, group.terms.password) if ctx.interval_ms else None
         _, marks = self.read_marks(ctx, group.me)

@@ -94,5 +94,5 @@ def test_a_replica_that_cannot_be_promoted_leaves_the_role_to_the_master_once_th
     result = agent.perform("promote", replica)
     assert (result.waiting, result.attributes.get("master-db:1")) == (True, score)
     later = replace(replica, clock=lambda: replica.clock() + 10)
-    assert agent._is_refused(replace(later, peers=(Peer("db:0", 0, "n1", PROMOTED),))) is bool(score)
-    assert not agent._is_refused(later)  # the master has not got its role back
+    assert agent._scores._is_refused(replace(later, peers=(Peer("db:0", 0, "n1", PROMOTED),))) is bool(score)
+    assert not agent._scores._is_refused(later)  # the master has not got its role back

@@ -68,13 +68,13 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
 
 
 def score(agent: ReplicatedMariaDbAgent, ctx: ActionContext) -> object:
-    return agent._choose_score(replace(ctx, params={"failover": "replica"}), RECORD, State("", fit=True))
+    return agent._scores.choose_score(replace(ctx, params={"failover": "replica"}), RECORD, State("", fit=True))
 
 
 def test_a_replica_that_only_lost_the_race_to_its_primary_can_take_over_once_it_follows(refused):
     agent, ctx = refused
     agent._not_promoted(ctx, PrimaryIsBack("db:0 came back first", 0), "")
-    assert agent._choose_score(ctx, RECORD, State("", fit=False)) == "-INFINITY"
+    assert agent._scores.choose_score(ctx, RECORD, State("", fit=False)) == "-INFINITY"
     assert score(agent, ctx) == 100
 
 
@@ -151,9 +151,9 @@ def test_it_still_gives_a_copy_to_a_master_that_has_lost_its_disk() -> None:
 def test_one_that_is_kept_out_can_be_promoted_by_order_alone() -> None:
     """The scheduler asks nobody whose score is -INFINITY, whatever was ordered."""
     agent, ctx, broken = ReplicatedMariaDbAgent(), ActionContext("db", "n2", instance="db:1"), State(broken=True)
-    assert agent._choose_score(ctx, RECORD, broken) == "-INFINITY"
-    assert agent._choose_score(replace(ctx, meta=accepted_of("db:1")), RECORD, broken) == 1
-    assert agent._choose_score(replace(ctx, meta=accepted_of("db:2")), RECORD, broken) == "-INFINITY"
+    assert agent._scores.choose_score(ctx, RECORD, broken) == "-INFINITY"
+    assert agent._scores.choose_score(replace(ctx, meta=accepted_of("db:1")), RECORD, broken) == 1
+    assert agent._scores.choose_score(replace(ctx, meta=accepted_of("db:2")), RECORD, broken) == "-INFINITY"
 
 
 def accepted_of(instance: str) -> dict[str, str]:
@@ -188,7 +188,7 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
     assert [score(agent, ActionContext("db", "n1", instance=f"db:{n}", meta=meta)) for n in (0, 1)] == [1000, 2000]
     heir = ActionContext("db", "n1", instance="db:1", meta=meta)
-    assert agent._choose_score(heir, SetRecord(), State()) == 2000, "also with nothing on record"
+    assert agent._scores.choose_score(heir, SetRecord(), State()) == 2000, "also with nothing on record"
 
 
 def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: pytest.MonkeyPatch) -> None:
