@@ -65,6 +65,7 @@ from hamgr_agents.set_agent.attributes import (
     write_attributes,
 )
 from hamgr_agents.set_agent.audit import InstanceAudit
+from hamgr_agents.set_agent.demotions import Demotions
 from hamgr_agents.set_agent.differences import UNCOMPARED, explain_own_rows
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.log_space import LogSpace
@@ -107,6 +108,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles):
         self._upgrades = SystemTableUpgrades(self)
         self._audit = InstanceAudit(self, self._since)
         self._log_space = LogSpace(self)
+        self._demotions = Demotions(self, self._patience)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -303,7 +305,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles):
     ) -> tuple[SetRecord, State]:
         ctx = turn.ctx
         self._stray_writes.unmark_new_copy(ctx, group)
-        state = self._end_late_clients(ctx, group, record, tend_replica(group, self._since))
+        state = self._demotions.end_late_clients(ctx, group, record, tend_replica(group, self._since))
         if ctx.interval_ms and record.primary != group.me:  # until a promotion, clients have nowhere else to go
             state = self._stray_writes.end_misrouted_clients(ctx, group, state)
         record, state, turn.differences = self._differences.compare_with_primary(ctx, group, record, status, state)

@@ -41,7 +41,9 @@ class Demoted:
         self.now += after_s
         peers = (Peer("db:0", 0, "n1", UNPROMOTED, attributes={"reads-db:0": self.reads}),)
         ctx = replace(self.ctx, interval_ms=1000, peers=peers)
-        self.reads = self.agent._end_late_clients(ctx, self.made.group(0), self.made.record, self.made.tend(0)).reads
+        self.reads = self.agent._demotions.end_late_clients(
+            ctx, self.made.group(0), self.made.record, self.made.tend(0)
+        ).reads
         return self.reads
 
     def connect(self, user="app", password="app", source="127.0.0.2"):
