@@ -66,11 +66,13 @@ from hamgr_agents.set_agent.attributes import (
 )
 from hamgr_agents.set_agent.audit import InstanceAudit
 from hamgr_agents.set_agent.demotions import Demotions
-from hamgr_agents.set_agent.differences import UNCOMPARED, explain_own_rows
+from hamgr_agents.set_agent.differences import UNCOMPARED, ReplicaDifferences, explain_own_rows
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.log_space import LogSpace
 from hamgr_agents.set_agent.monitor_verdict import Duty, Reseed, choose_duty, judge_reseed
-from hamgr_agents.set_agent.roles import InstanceRoles
+from hamgr_agents.set_agent.promotions import Promotions
+from hamgr_agents.set_agent.room import RoomForPrimary
+from hamgr_agents.set_agent.scores import PromotionScores
 from hamgr_agents.set_agent.start import InstanceStart
 from hamgr_agents.set_agent.stray_writes import StrayWrites
 from hamgr_agents.set_agent.upgrades import SystemTableUpgrades
@@ -98,7 +100,7 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles):
+class InstanceMonitor(InstanceStart):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -109,6 +111,10 @@ class InstanceMonitor(InstanceStart, InstanceRoles):
         self._audit = InstanceAudit(self, self._since)
         self._log_space = LogSpace(self)
         self._demotions = Demotions(self, self._patience)
+        self._scores = PromotionScores(self)
+        self._room = RoomForPrimary(self)
+        self._differences = ReplicaDifferences()
+        self._promotions = Promotions(self, self._scores, self._room, self._differences)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload

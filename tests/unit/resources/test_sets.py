@@ -934,7 +934,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
         return Promoted(judge(SetRecord(0, 1, frozenset(heard)), 1, heard, {}, accepted_by).reason)
 
     world, agent = SetWorld.at_rest(TEXT), mariadb_replicated.ReplicatedMariaDbAgent()
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", promote)
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", promote)
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     world.set_requests.switchover(api.Switchover("set", accept_loss=True), "anna@vm")
     world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))

@@ -87,7 +87,7 @@ def test_a_replica_that_cannot_be_promoted_leaves_the_role_to_the_master_once_th
 
     master = started(world, context, primary=0)
     master.record.update(lambda _: SetRecord(primary=0, handover=Handover(0, "", time.time() + in_s)).to_json())
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", is_busy)
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", is_busy)
     replica = replace(master, instance="db:1", node="n2", meta={**master.meta, "CRM_meta_clone": "1"})
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "build_group", lambda _: None)

@@ -56,7 +56,7 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
         raise Refused("db:1 has not caught up with db:0 in time: db:0 remains the primary", 0)
 
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", refuse)
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", refuse)
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     cache: Any = SimpleNamespace(list=lambda _kind, labels: pods if labels["hamgr.io/instance"] == "0" else [])
     kube: Any = SimpleNamespace()
@@ -73,7 +73,7 @@ def score(agent: ReplicatedMariaDbAgent, ctx: ActionContext) -> object:
 
 def test_a_replica_that_only_lost_the_race_to_its_primary_can_take_over_once_it_follows(refused):
     agent, ctx = refused
-    agent._not_promoted(ctx, PrimaryIsBack("db:0 came back first", 0), "")
+    agent._promotions._not_promoted(ctx, PrimaryIsBack("db:0 came back first", 0), "")
     assert agent._scores.choose_score(ctx, RECORD, State("", fit=False)) == "-INFINITY"
     assert score(agent, ctx) == 100
 
@@ -171,7 +171,7 @@ def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
         accepted.append(accepted_by)
         raise Refused("not this one", 1, has_more=has_more)
 
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", refuse)
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", refuse)
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     for instance in ("db:1", "db:2", "db:0", "db:1"):
         agent.promote(ActionContext("db", "n2", instance=instance, meta=accepted_of("db:2")))
@@ -182,7 +182,7 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     """That one has another disk, say, and is refused each time."""
     agent, meta = ReplicatedMariaDbAgent(), accepted_of("db:2")
     monkeypatch.setattr(
-        "hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
+        "hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
     )
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
@@ -194,7 +194,7 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
 def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(
-        "hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
+        "hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
     )
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     monkeypatch.setattr(agent, "is_up", lambda *_: True)
@@ -207,7 +207,7 @@ def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: 
 def test_an_instance_on_the_node_that_an_order_names_gives_way(monkeypatch: pytest.MonkeyPatch) -> None:
     """It was asked again and again until the order's time was up."""
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("a disk is awaited")))
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("a disk is awaited")))
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     monkeypatch.setattr(agent, "is_up", lambda *_: True)
     ctx = ActionContext("db", "n2", instance="db:1", meta=accepted_of("db:2"), clock=lambda: 1000.0)
@@ -383,7 +383,7 @@ def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, ord
 
 def test_a_damaged_primary_gives_way_only_once(monkeypatch):
     agent, promote = ReplicatedMariaDbAgent(), Mock(side_effect=Damaged("db:0 gives way to db:1", 1))
-    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", promote)
+    monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", promote)
     monkeypatch.setattr(agent, "build_group", lambda _: None)
     for now in (1000.0, 1061.0):
         agent.promote(ActionContext("db", "n1", instance="db:0", clock=lambda now=now: now))

@@ -1,5 +1,6 @@
-"""Score, promote and demote an instance."""
+"""Promote an instance, and check beforehand that a failover or a switchover is safe."""
 
+import threading
 import time
 from dataclasses import replace
 
@@ -43,15 +44,18 @@ from hamgr_agents.sql import said
 _REFUSED_S = 60.0  # for how long the next attempt to promote remembers why this one was put off
 
 
-class InstanceRoles(SetAccess):
-    """The actions `promote` and `demote`. It remembers each refused promotion, which lowers that instance's score."""
+class Promotions:
+    """The actions `promote`, `isolate` and `check-switchover`."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._scores = PromotionScores(self)
-        self._room = RoomForPrimary(self)
-        self._differences = ReplicaDifferences()
-        self._applying: dict[str, float] = {}
+    def __init__(
+        self, servers: SetAccess, scores: PromotionScores, room: RoomForPrimary, differences: ReplicaDifferences
+    ) -> None:
+        self._servers = servers
+        self._scores = scores
+        self._room = room
+        self._differences = differences
+        self._guard = threading.Lock()
+        self._applying: dict[str, float] = {}  # replicas that were still applying their relay log, and until when
         self._resumes_until: dict[str, float] = {}  # damaged primaries that have given way
 
     def promote(self, ctx: ActionContext) -> ActionResult:
@@ -62,7 +66,9 @@ class InstanceRoles(SetAccess):
         try:
             until = time.monotonic() + ctx.left_s()
             may_give_way = ctx.clock() >= self._resumes_until.get(ctx.instance, 0.0)
-            done = promote(self.build_group(ctx), until, accepted_by, patient=patient, may_give_way=may_give_way)
+            done = promote(
+                self._servers.build_group(ctx), until, accepted_by, patient=patient, may_give_way=may_give_way
+            )
         except Damaged as error:  # only once: if the replica does not take over, a damaged primary is better than none
             self._resumes_until[ctx.instance] = ctx.clock() + 2 * _REFUSED_S
             return self._not_promoted(ctx, error, accepted_by)
@@ -76,7 +82,7 @@ class InstanceRoles(SetAccess):
         except NotYet as error:
             return self._not_promoted(ctx, Refused(f"{ctx.label} is not promoted: {error}"), accepted_by)
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
-            if why := self.explain_lockout(ctx, error):
+            if why := self._servers.explain_lockout(ctx, error):
                 return self._not_promoted(ctx, Refused(f"{ctx.label} is not promoted: {why}"), accepted_by)
             # A refused promotion is retried, and may find a replica that has given way before its monitor does.
             removal = find_cached_removal(ctx)
@@ -104,9 +110,9 @@ class InstanceRoles(SetAccess):
         if ctx.text("promote_after") != "replication-proof":
             return ActionResult(Ocf.ERR_UNIMPLEMENTED, "the set has `promote_after: fence`")
         primary = number_of(ctx.meta[PRIMARY]) or 0
-        pod = LostPod(access(ctx).kube, list(self.list_pods(ctx, primary))) if UNFENCED in ctx.meta else None
+        pod = LostPod(access(ctx).kube, list(self._servers.list_pods(ctx, primary))) if UNFENCED in ctx.meta else None
         try:
-            return ActionResult(Ocf.OK, isolate_primary(self.build_group(ctx), primary, pod))
+            return ActionResult(Ocf.OK, isolate_primary(self._servers.build_group(ctx), primary, pod))
         except (NotYet, Away, ValueError, KeyError, NotFound, Forbidden, Conflict) as error:
             return ActionResult(Ocf.ERR_GENERIC, said(error))
 
@@ -114,7 +120,7 @@ class InstanceRoles(SetAccess):
         """Return OK if nothing would hold up a switchover from this primary to the instance in the meta."""
         budget_s = handover_budget_s(ctx.seconds("switchover_timeout"))
         try:
-            group, successor = self.build_group(ctx), number_of(ctx.meta[SUCCESSOR]) or 0
+            group, successor = self._servers.build_group(ctx), number_of(ctx.meta[SUCCESSOR]) or 0
             check_successor(group, successor, budget_s)
             self._differences.require_equal_rows(
                 ctx, group, successor
