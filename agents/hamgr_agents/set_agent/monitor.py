@@ -56,6 +56,7 @@ from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, State
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.replication.view import ServerStatus, look, still_receives
+from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.attributes import (
     SCORE_PRIMARY,
     instance_attributes,
@@ -65,6 +66,7 @@ from hamgr_agents.set_agent.attributes import (
     write_attributes,
 )
 from hamgr_agents.set_agent.audit import InstanceAudit
+from hamgr_agents.set_agent.copies import DataCopies
 from hamgr_agents.set_agent.demotions import Demotions
 from hamgr_agents.set_agent.differences import UNCOMPARED, ReplicaDifferences, explain_own_rows
 from hamgr_agents.set_agent.divergence import DivergenceLedger
@@ -73,7 +75,6 @@ from hamgr_agents.set_agent.monitor_verdict import Duty, Reseed, choose_duty, ju
 from hamgr_agents.set_agent.promotions import Promotions
 from hamgr_agents.set_agent.room import RoomForPrimary
 from hamgr_agents.set_agent.scores import PromotionScores
-from hamgr_agents.set_agent.start import InstanceStart
 from hamgr_agents.set_agent.stray_writes import StrayWrites
 from hamgr_agents.set_agent.upgrades import SystemTableUpgrades
 from hamgr_agents.sql import Login, Session, end_late_session, is_silence, said, writing
@@ -100,7 +101,7 @@ class _Turn:
         return writing(self.login, group.admit, TURN_S)
 
 
-class InstanceMonitor(InstanceStart):
+class InstanceMonitor(SetAccess):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -115,6 +116,7 @@ class InstanceMonitor(InstanceStart):
         self._room = RoomForPrimary(self)
         self._differences = ReplicaDifferences()
         self._promotions = Promotions(self, self._scores, self._room, self._differences)
+        self._copies = DataCopies(self, self._our_pod)
         self._unqueried_since: dict[str, float] = {}  # by instance: since when its server cannot be queried
         self._pending_events: dict[str, bool | None] = {}  # by instance: reloaded `events`; None once applied
         self._certificates_read_at: dict[str, float] = {}  # by instance: its server's last reload
@@ -126,7 +128,7 @@ class InstanceMonitor(InstanceStart):
         because writes may wait until it is done.
         """
         try:
-            if role_of(ctx) != PROMOTED and (copied := self._report_copy(ctx)) is not None:
+            if role_of(ctx) != PROMOTED and (copied := self._copies.report_copy(ctx)) is not None:
                 return copied
             result = super().monitor(ctx)
         except Unavailable as error:
@@ -159,7 +161,7 @@ class InstanceMonitor(InstanceStart):
     def recheck(self, ctx: ActionContext) -> ActionResult:
         """Check the instance again, and report the role that is on record."""
         if role_of(ctx) != PROMOTED:
-            return self._report_copy(ctx) or super().recheck(ctx)
+            return self._copies.report_copy(ctx) or super().recheck(ctx)
         result = super().recheck(ctx)
         return replace(result, rc=result.rc.promoted)
 

@@ -14,6 +14,7 @@ from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.instance_pod import EMPTY, NOBODY, PREPARE
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.set_agent.parameters import replica_user_of
+from hamgr_agents.set_agent.start_order import check_start_order
 
 from hamgr.cib.ocf import Ocf
 from hamgr.kube.errors import NotFound, Unavailable
@@ -100,7 +101,7 @@ def test_only_the_disk_of_a_replaced_master_has_anything_to_take_back(
     monkeypatch: pytest.MonkeyPatch, disk: str, failover: str
 ) -> None:
     """Or all that the new master has written would be in the ledger, as what the set went on without."""
-    monkeypatch.setattr(ReplicatedMariaDbAgent, "_own_disk", lambda *_: disk)
+    monkeypatch.setattr(ReplicatedMariaDbAgent, "identify_own_disk", lambda *_: disk)
     assert prepared(context(Record(master=0, replaced={"1": "2@0-0-7"}, disks={"1": "old"}), MASTER))[1] == failover
 
 
@@ -129,10 +130,10 @@ def test_a_set_begins_anew_once_all_disks_on_record_are_gone() -> None:
     for handles, begins in ((("b", "c"), False), (("c", "d"), True)):
         shared, disks = MemoryRecord(dict(value)), Disks(*handles)
         ctx = replace(context(Record()), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
-        assert agent._check_start_order(ctx) is None  # it was the master, and so it had the newest data
+        assert check_start_order(ctx, agent) is None  # it was the master, and so it had the newest data
         assert bool(shared.read().get("anew")) is begins
         assert (prepared(ctx)[2] == "") is begins  # an empty disk may become an empty database now
-        another = agent._check_start_order(replace(ctx, instance="db:2"))
+        another = check_start_order(replace(ctx, instance="db:2"), agent)
         assert (another is not None and "db:1 is promoted first" in another.reason) is begins
 
 
@@ -162,8 +163,8 @@ def test_a_smaller_set_of_the_same_name_does_not_wait_for_a_master_that_it_has_n
     shared, disks = MemoryRecord({"master": 2, "term": 3} | left), Disks("c", "d")
     ctx = replace(context(Record(), Peer("db:0", 0)), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
     agent = ReplicatedMariaDbAgent()
-    assert agent._check_start_order(replace(ctx, instance="db:0")) is None
-    assert agent._check_start_order(ctx) is not None
+    assert check_start_order(replace(ctx, instance="db:0"), agent) is None
+    assert check_start_order(ctx, agent) is not None
 
 
 class Disk:
@@ -192,11 +193,11 @@ def test_a_set_that_was_renamed_goes_on_from_what_is_on_record_of_it() -> None:
     labels = {"hamgr.io/cluster": "hamgr", "hamgr.io/resource": "old"}
     pod = {"metadata": {"name": "old-2-n1", "labels": labels}, "status": {"phase": "Running"}}
     ctx = replace(context(Record()), record=shared, kube=Disk(), cache=Disk(pod))  # type: ignore[arg-type]
-    waits = agent._check_start_order(ctx)
+    waits = check_start_order(ctx, agent)
     assert waits is not None
     assert (waits.waiting, waits.reason) == (True, "its data belongs to old, which is still running")
     assert shared.read() == {}
-    assert agent._check_start_order(replace(ctx, cache=Disk())) is None  # type: ignore[arg-type]
+    assert check_start_order(replace(ctx, cache=Disk()), agent) is None  # type: ignore[arg-type]
     assert (shared.read(), list(shared.others())) == (before, ["web"])
 
 
@@ -257,24 +258,24 @@ def test_a_long_copy_is_looked_after_by_the_monitor_and_holds_up_nothing_else(mo
     begun = agent._progress(ctx, pod, judge_pod(pod))
     assert isinstance(begun, ActionResult)
     assert begun.rc is Ocf.OK
-    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: pod)
+    monkeypatch.setattr(agent._copies, "_find_own_pod", lambda _ctx: pod)
     now[0] += 3600.0
-    assert agent._is_copied(ctx, pod)
+    assert agent._copies._is_copied(ctx, pod)
     assert agent.monitor(ctx).reason == "its data directory is being prepared"  # it may be the existing disk
     pod["status"]["podIP"] = "127.0.0.1"
-    monkeypatch.setattr("hamgr_agents.set_agent.start.copy_progress", lambda *_: "1 MB received")
+    monkeypatch.setattr("hamgr_agents.set_agent.copies.copy_progress", lambda *_: "1 MB received")
     assert agent.monitor(ctx).reason == "a copy of the data is being made"
     pod = starting(prepares=False)  # its server has the time of a start
     now[0] += 60.0
-    assert agent._is_copied(ctx, pod)
+    assert agent._copies._is_copied(ctx, pod)
     now[0] += 61.0
-    assert not agent._is_copied(ctx, pod)
+    assert not agent._copies._is_copied(ctx, pod)
 
 
 def test_a_replaced_master_that_takes_its_time_is_not_said_to_get_a_copy(monkeypatch: pytest.MonkeyPatch) -> None:
     agent, pod = ReplicatedMariaDbAgent(), starting(prepares=True)
     pod["spec"]["initContainers"][0]["env"] = [{"name": "HAMGR_REPLACED", "value": "2@0-0-7"}]
-    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: pod)
+    monkeypatch.setattr(agent._copies, "_find_own_pod", lambda _ctx: pod)
     assert agent.monitor(context(Record(master=0), MASTER)).reason == "it was the primary, and recovers as a replica"
 
 
@@ -282,9 +283,9 @@ def test_a_server_that_was_started_on_its_own_data_has_no_such_time() -> None:
     """It may be the master: while it does not come up, another one can be promoted."""
     now, agent = [1000.0], ReplicatedMariaDbAgent()
     ctx = replace(context(Record(master=0), MASTER), clock=lambda: now[0])
-    assert agent._is_copied(ctx, starting(prepares=True))
+    assert agent._copies._is_copied(ctx, starting(prepares=True))
     now[0] += 1.0
-    assert not agent._is_copied(ctx, starting(prepares=False))
+    assert not agent._copies._is_copied(ctx, starting(prepares=False))
 
 
 @pytest.mark.parametrize(("known", "anew"), [("", True), ("2@0-0-7", False)])
@@ -302,7 +303,7 @@ def test_a_master_that_is_replaced_while_it_starts_gets_a_pod_that_knows_so(know
 def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.MonkeyPatch, change: str) -> None:
     """Its start failed, and it was banned from one node after the other."""
     now, disk, agent, pod, ended = [1000.0], ["a"], ReplicatedMariaDbAgent(), starting(prepares=False), []
-    monkeypatch.setattr(agent, "_own_disk", lambda _ctx: disk[0])
+    monkeypatch.setattr(agent, "identify_own_disk", lambda _ctx: disk[0])
     kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [])
     ctx = replace(context(Record(master=0)), kube=kube, cache=kube, clock=lambda: now[0])  # type: ignore[arg-type]
     pod["metadata"]["annotations"] = {ANNOTATION_DONORS: NOBODY}
@@ -328,7 +329,7 @@ def test_a_start_whose_donor_was_lost_waits_for_another(
 ) -> None:
     """It failed, and the instance was banned from a node that had nothing to do with it."""
     agent, pod, ended = ReplicatedMariaDbAgent(), starting(prepares=False), []
-    monkeypatch.setattr(agent, "_own_disk", lambda _ctx: "a")
+    monkeypatch.setattr(agent, "identify_own_disk", lambda _ctx: "a")
     monkeypatch.setattr(agent, "_rival", lambda *_, **_more: None)
     master = {"metadata": {}, "status": {"podIP": runs_at}}
     kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [master])

@@ -17,7 +17,7 @@ from hamgr_agents.replication.promotion import _ask_old_primary
 from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.sidecar import Summary
 from hamgr_agents.replication.tending import State
-from hamgr_agents.set_agent.start import _choose_donors
+from hamgr_agents.set_agent.instance_template import _choose_donors
 
 from hamgr.cib.ocf import Ocf
 from hamgr.kube.claim_marks import Marks
@@ -90,7 +90,7 @@ def test_a_refusal_at_the_start_of_a_set_ends_once_the_replica_follows_the_prima
     """With zonal disks, the status said for a minute that the healthy pair could not fail over."""
     agent, ctx = refused
     starting = replace(ctx, peers=(replace(MASTER, role=UNPROMOTED), REPLICA))
-    monkeypatch.setattr(agent, "_check_start_order", lambda _: ActionResult(Ocf.OK))
+    monkeypatch.setattr("hamgr_agents.mariadb_replicated.check_start_order", lambda *_: ActionResult(Ocf.OK))
     agent.start(starting)
     agent.promote(starting)
     assert [score(agent, each) for each in (starting, ctx)] == ["-INFINITY", 100]
@@ -258,13 +258,13 @@ def prepared(since: str) -> dict[str, Any]:
 def test_data_that_are_prepared_again_in_a_new_sandbox_are_no_copy_of_hours() -> None:
     agent, ctx = ReplicatedMariaDbAgent(), ActionContext("db", "n2", instance="db:1")
     for now, since in ((0.0, "at first"), (9000.0, "again")):
-        assert agent._is_copied(replace(ctx, clock=lambda now=now: now), prepared(since))
-    assert not agent._is_copied(replace(ctx, clock=lambda: 9002.0), prepared(""))
+        assert agent._copies._is_copied(replace(ctx, clock=lambda now=now: now), prepared(since))
+    assert not agent._copies._is_copied(replace(ctx, clock=lambda: 9002.0), prepared(""))
 
 
 def test_nor_is_a_master_demoted_for_that(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: prepared("2027-01-01T00:00:00Z"))
+    monkeypatch.setattr(agent._copies, "_find_own_pod", lambda _ctx: prepared("2027-01-01T00:00:00Z"))
     known: Any = {"kube": Mock(), "cache": SimpleNamespace(back_for_s=lambda _kind: 600.0)}
     params = {"restart_grace": "10s"}
     ctx = ActionContext("db", "n1", params, instance="db:0", interval_ms=1000, peers=(MASTER, REPLICA), **known)
