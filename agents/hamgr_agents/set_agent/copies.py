@@ -87,7 +87,8 @@ class DataCopies:
 
         It includes which donors run, because one may come back at its old address.
         """
-        return f"{_donors_of(pod)}, of which {sorted(self._list_running_donors(ctx, pod))} run, to {self._servers.identify_own_disk(ctx)}"
+        running = sorted(self._list_running_donors(ctx, pod))
+        return f"{_donors_of(pod)}, of which {running} run, to {self._servers.identify_own_disk(ctx)}"
 
     def _list_running_donors(self, ctx: ActionContext, pod: Obj) -> set[str]:
         """Return the running ones among the donors that a pod was given."""

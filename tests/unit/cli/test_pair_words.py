@@ -11,7 +11,7 @@ from fixtures.pair_status import show_pair
 from hamgr_agents.replication.comparison import Comparison
 from hamgr_agents.replication.row_comparison import Outcome, Verdict
 from hamgr_agents.set_agent.differences import report_comparison
-from hamgr_agents.set_agent.monitor import _report_findings
+from hamgr_agents.set_agent.upkeep import _report_findings
 
 from hamgr.api.requests import Switchover
 from hamgr.api.status import FenceStatus, Finding, StatusDoc

@@ -18,7 +18,7 @@ from hamgr_agents.replication.care import CANCELLED
 from hamgr_agents.replication.isolation import isolate_primary
 from hamgr_agents.replication.outcomes import Refused
 from hamgr_agents.replication.view import GUARD_SESSION
-from hamgr_agents.set_agent.monitor import _note_commit_guard
+from hamgr_agents.set_agent.upkeep import _note_commit_guard
 from hamgr_agents.sql import UNACKNOWLEDGED, Session
 
 pytestmark = needs_mariadb

@@ -9,7 +9,7 @@ from fixtures.databases import needs_mariadb, write
 from fixtures.replicated_set import started
 from fixtures.waiting import eventually, wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
-from hamgr_agents.set_agent import monitor
+from hamgr_agents.set_agent import upkeep
 
 from hamgr.api.status import REPLICA, NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cib.ocf import Ocf
@@ -48,9 +48,11 @@ def read_findings(made, monkeypatch):
     """Run both monitors, and return the texts of the status's findings about the primary, by code."""
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "build_group", lambda _ctx: made.group(0))
-    monkeypatch.setattr(monitor, "_note_commit_guard", lambda _group, record, _seen: record)  # it has no sidecar
+    monkeypatch.setattr(upkeep, "_note_commit_guard", lambda _group, record, _seen: record)  # it has no sidecar
     monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
-    result = agent._tend_server(ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK))
+    result = agent._upkeep.tend_server(
+        ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK)
+    )
     state = made.tend(1)
     nodes = (
         NodeStatus("n1", attributes=result.attributes),

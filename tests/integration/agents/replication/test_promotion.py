@@ -710,7 +710,9 @@ def test_a_foreign_replica_is_warned_of_for_as_long_as_it_acknowledges(
     monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
 
     def monitor() -> tuple[str | None, str | None]:
-        said = agent._tend_server(ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK))
+        said = agent._upkeep.tend_server(
+            ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK)
+        )
         return said.attributes["unsafe-db:0"], said.attributes["alone-db:0"]
 
     unsafe, alone = monitor()

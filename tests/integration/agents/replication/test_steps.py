@@ -221,7 +221,7 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
     assert reloaded(1, events=False) == "ON"
     made.account, made.gone = ("root", "secret"), {0}
     monitor = ActionContext("db", "n1", instance="db:1", interval_ms=1000)
-    agent._tend_server(monitor, ActionResult(Ocf.OK))
+    agent._upkeep.tend_server(monitor, ActionResult(Ocf.OK))
     assert replica.sql("SELECT @@event_scheduler") == [("OFF",)]
 
     # So it is left by a leader that dies in a reload, or after the first statement of a demotion.

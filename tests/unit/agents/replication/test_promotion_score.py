@@ -233,11 +233,12 @@ def test_a_replica_that_lets_hamgr_not_look_serves_reads_for_max_lag_alone(monke
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "build_group", Mock())
     monkeypatch.setattr(
-        "hamgr_agents.set_agent.monitor.Session", Mock(side_effect=pymysql.OperationalError(1045, "denied"))
+        "hamgr_agents.set_agent.upkeep.Session", Mock(side_effect=pymysql.OperationalError(1045, "denied"))
     )
     ctx = ActionContext("db", "n2", {"max_lag": "10s"}, instance="db:1", interval_ms=1000, peers=(MASTER, REPLICA))
     said = [
-        agent._tend_server(replace(ctx, clock=lambda now=now: now), ActionResult(Ocf.OK)) for now in (0.0, 10.0, 11.0)
+        agent._upkeep.tend_server(replace(ctx, clock=lambda now=now: now), ActionResult(Ocf.OK))
+        for now in (0.0, 10.0, 11.0)
     ]
     assert ["reads-db:1" in each.attributes for each in said] == [False, False, True]
 
@@ -273,9 +274,12 @@ def test_nor_is_a_master_demoted_for_that(monkeypatch: pytest.MonkeyPatch) -> No
 
 def test_certificates_are_read_again_once_an_hour() -> None:
     agent, ctx = ReplicatedMariaDbAgent(), ActionContext("db", "n2", instance="db:1", clock=lambda: 0.0)
-    assert not agent._is_time_for_certificates(ctx)
+    assert not agent._upkeep._is_time_for_certificates(ctx)
     ctx = replace(ctx, params={"tls_secret": "mariadb-tls"})
-    times = [agent._is_time_for_certificates(replace(ctx, clock=lambda now=now: now)) for now in (0.0, 3599.0, 3600.0)]
+    times = [
+        agent._upkeep._is_time_for_certificates(replace(ctx, clock=lambda now=now: now))
+        for now in (0.0, 3599.0, 3600.0)
+    ]
     assert times == [True, False, True]
 
 
@@ -287,10 +291,10 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
 ) -> None:
     agent = ReplicatedMariaDbAgent()
     for name in ("Session", "end_late_session", "drift"):
-        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
-    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
+        monkeypatch.setattr(f"hamgr_agents.set_agent.upkeep.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.upkeep.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr(
-        "hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("kept out", errant=binlog_state("0-2-7"))
+        "hamgr_agents.set_agent.upkeep.tend_replica", lambda *_: State("kept out", errant=binlog_state("0-2-7"))
     )
     monkeypatch.setattr(
         "hamgr_agents.set_agent.divergence.ledger_entry", Mock(side_effect=[None, TimeoutError(), entry])
@@ -299,7 +303,10 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     monkeypatch.setattr(agent, "list_pods", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
-        assert agent._tend_server(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
+        assert (
+            agent._upkeep.tend_server(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"}
+            == wanted
+        )
 
 
 def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -314,13 +321,13 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
 
     def monitor(second: int) -> tuple[str | None, bool]:
         state = State("kept out", errant=binlog_state(f"0-2-{7 + second}"), primary_state=binlog_state("0-1-6"))
-        monkeypatch.setattr("hamgr_agents.set_agent.monitor.tend_replica", lambda *_: state)
-        said = agent._tend_server(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
+        monkeypatch.setattr("hamgr_agents.set_agent.upkeep.tend_replica", lambda *_: state)
+        said = agent._upkeep.tend_server(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
         return said.get("saved-db:1"), "seed-db:1" in said
 
     for name in ("Session", "end_late_session", "drift"):
-        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
-    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
+        monkeypatch.setattr(f"hamgr_agents.set_agent.upkeep.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.upkeep.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
     monkeypatch.setattr(agent, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
     monkeypatch.setattr(agent, "list_pods", lambda *_: iter([pod]))
@@ -346,7 +353,7 @@ def test_a_witness_that_hears_nothing_gets_ready_for_a_failover_if_a_monitor_wou
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.still_receives", lambda *_: receives)
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.stop_reconnecting", stop)
     monkeypatch.setattr(agent, "locate", Mock())
-    result = agent.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
+    result = agent._monitor.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
     assert (result.rc is Ocf.OK, stop.called) == (receives, stops)
 
 
@@ -371,14 +378,14 @@ def test_an_error_that_is_seen_twice_with_hours_or_another_leader_between_has_no
 def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, order, is_reseeded):
     agent = ReplicatedMariaDbAgent()
     for name in ("Session", "end_late_session", "drift"):
-        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
-    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
-    monkeypatch.setattr("hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("purged", stranded=True))
+        monkeypatch.setattr(f"hamgr_agents.set_agent.upkeep.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.upkeep.look", lambda _: MagicMock(version="11.8.2"))
+    monkeypatch.setattr("hamgr_agents.set_agent.upkeep.tend_replica", lambda *_: State("purged", stranded=True))
     monkeypatch.setattr(agent, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
     monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
     monkeypatch.setattr(agent, "read_marks", lambda *_: ("data", Marks(stray_writes="a foreign server")))
     ctx = ActionContext("db", "n2", instance="db:1", interval_ms=1000, meta={"order_reseed": order})
-    assert ("seed-db:1" in agent._tend_server(ctx, ActionResult(Ocf.OK)).attributes) == is_reseeded
+    assert ("seed-db:1" in agent._upkeep.tend_server(ctx, ActionResult(Ocf.OK)).attributes) == is_reseeded
 
 
 def test_a_damaged_primary_gives_way_only_once(monkeypatch):
