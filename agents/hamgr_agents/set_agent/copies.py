@@ -17,7 +17,7 @@ from hamgr_agents.replication.instance_pod import (
 )
 from hamgr_agents.replication.record import from_json
 from hamgr_agents.replication.sidecar import copy_progress
-from hamgr_agents.set_agent.access import Cached, SetAccess
+from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.attributes import SCORE_NEVER, instance_attributes
 from hamgr_agents.set_agent.init_container import (
     finished_preparation,
@@ -28,6 +28,7 @@ from hamgr_agents.set_agent.init_container import (
     replaced_by,
 )
 from hamgr_agents.set_agent.instance_template import find_replacing_failover, format_donor
+from hamgr_agents.set_agent.keys import Cached
 from hamgr_agents.set_agent.parameters import copy_port_of
 from hamgr_agents.slow_start import startup_probe_s
 
