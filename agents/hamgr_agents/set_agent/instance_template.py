@@ -58,7 +58,7 @@ def complete_template(ctx: ActionContext, servers: SetAccess, template: Obj) -> 
 def _choose_admin(ctx: ActionContext, servers: SetAccess, template: Obj) -> Account:
     if secret := ctx.text("account_secret"):
         return Account(OWN_ACCOUNT, secret, "password")
-    found = servers.password_source(ctx, template)
+    found = servers.credentials.password_source(ctx, template)
     return Account(ctx.text("user"), **asdict(found))
 
 

@@ -25,7 +25,7 @@ from hamgr_agents.replication.server_command import explain_dormant_options, exp
 from hamgr_agents.replication.steps import why_misconfigured, why_not_in_clear
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.root_password import CHECK_ACCOUNT, PASSWORD_VARIABLES, explain_refused_root
-from hamgr_agents.set_agent.access import SetAccess
+from hamgr_agents.set_agent.access import Credentials
 from hamgr_agents.set_agent.client_settings import read_lasting_settings
 from hamgr_agents.set_agent.image_options import explain_image_options
 from hamgr_agents.set_agent.parameters import copies_in_clear
@@ -44,7 +44,7 @@ _USUAL_PORT = 3306
 _MOST_PORTS = 3  # each may take the login's timeout
 
 
-def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
+def check_single_server(credentials: Credentials, ctx: ActionContext) -> ActionResult:
     """Check that the single server that uses the parameter `claim` could become a set's primary. Changes nothing.
 
     The check is skipped, and returns OK, unless exactly one ready pod uses that claim and it is no set's instance.
@@ -56,22 +56,22 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
     params |= {name: ctx.text(name) for name in ("log_bin", "container")}
     try:
-        return judge_pod(agent.login(ctx, pod), pod["spec"], params, in_clear=copies_in_clear(ctx))
+        return judge_pod(credentials.login(ctx, pod), pod["spec"], params, in_clear=copies_in_clear(ctx))
     except (KubeError, KeyError, ValueError) as error:
         return ActionResult(Ocf.ERR_GENERIC, said(error))
     except (pymysql.MySQLError, OSError) as error:
         remedy = "Give the account the privileges in docs/modes/sets.md#accounts"
         if is_refused_login(error):
-            remedy = _explain_refused_login(agent, ctx, pod)
+            remedy = _explain_refused_login(credentials, ctx, pod)
         elif is_silence(error):
             remedy = "If it is a MariaDB, declare its port in the template, and let hamgrd reach it"
         return ActionResult(Ocf.ERR_GENERIC, f"hamgr cannot query pod {name_of(pod)}: {said(error)}. {remedy}")
 
 
-def _explain_refused_login(agent: SetAccess, ctx: ActionContext, pod: Obj) -> str:
+def _explain_refused_login(credentials: Credentials, ctx: ActionContext, pod: Obj) -> str:
     if ctx.text("user") in ("", "root") and not ctx.text("secret"):
         with suppress(KubeError, KeyError, ValueError):
-            return explain_refused_root(pod, partial(agent.read_key, ctx))
+            return explain_refused_root(pod, partial(credentials.read_key, ctx))
     return CHECK_ACCOUNT
 
 

@@ -38,7 +38,7 @@ class SystemTableUpgrades:
         if self._is_changing_image(ctx, pod):
             return ActionResult(Ocf.ERR_GENERIC, "the servers run different images, so finish their restart first")
         try:
-            with Session(self._servers.login(ctx, pod)) as session:
+            with Session(self._servers.credentials.login(ctx, pod)) as session:
                 version = str(session.one("SELECT @@version"))
             until = time.monotonic() + ctx.left_s() - _ANSWER_S
             was_old = upgrade_system_tables(self._reach_sidecar(ctx, pod), version, until)

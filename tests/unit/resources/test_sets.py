@@ -935,7 +935,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
 
     world, agent = SetWorld.at_rest(TEXT), mariadb_replicated.ReplicatedMariaDbAgent()
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", promote)
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     world.set_requests.switchover(api.Switchover("set", accept_loss=True), "anna@vm")
     world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))
     (op,) = (each for each in world.ops("promote") if each.resource == "db")

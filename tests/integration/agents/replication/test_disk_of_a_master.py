@@ -133,7 +133,9 @@ def test_a_master_that_is_set_back_in_its_pod_has_failed(
 ) -> None:
     """It kept its role without taking writes, and the order that the status named was refused."""
     agent, ctx = monitored
-    monkeypatch.setattr(agent, "locate", lambda _ctx, number, _name: made.locate(number))  # the pod has no number
+    monkeypatch.setattr(
+        agent._servers, "locate", lambda _ctx, number, _name: made.locate(number)
+    )  # the pod has no number
     made.shared.value["reached"] = "0-1-1000"
     made.databases[0].sql("SET GLOBAL read_only = 1")
     result = agent.perform("monitor", ctx)
@@ -160,7 +162,9 @@ def test_replicas_that_cannot_log_in_do_again_however_long_commits_have_waited(
     made: ReplicatedSet, monitored: tuple[ReplicatedMariaDbAgent, ActionContext], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent, ctx = monitored
-    monkeypatch.setattr(agent, "locate", lambda _ctx, number, _name: made.locate(number))  # the pod has no number
+    monkeypatch.setattr(
+        agent._servers, "locate", lambda _ctx, number, _name: made.locate(number)
+    )  # the pod has no number
     made.terms = replace(made.terms, degrade=False, patience_s=1.0)
     terms = {"on_replica_loss": "block", "replica_patience": "1s", "replica_user": made.terms.account}
     ctx = replace(ctx, params={**ctx.params, **terms})
@@ -198,8 +202,8 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     """Without its certificates' Secret all monitors and stops of a set failed, and all its nodes were fenced."""
     agent, ctx = monitored
     pod = world.kube.get(POD.path("db-n1", "default"))
-    monkeypatch.setattr(agent, "list_pods", lambda _ctx, _number: iter([pod]))  # the pod has no number
-    monkeypatch.setattr(agent, "identify_disk", lambda _ctx, _number: "")  # nor a claim
+    monkeypatch.setattr(agent._servers, "list_pods", lambda _ctx, _number: iter([pod]))  # the pod has no number
+    monkeypatch.setattr(agent._servers, "identify_disk", lambda _ctx, _number: "")  # nor a claim
     monkeypatch.setattr("hamgr_agents.set_agent.log_space._read_capacity", lambda _ctx, _pod: 0)
     if how == "wrong password":
         world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"password": "eA=="}})
@@ -238,8 +242,8 @@ def test_without_the_api_server_a_restarted_master_is_opened_if_it_is_the_same_s
     ctx, master = replace(ctx, instance="db"), made.databases[0]
     pod = world.kube.get(POD.path("db-n1", "default"))
     pod["spec"]["containers"][0]["args"] = ["--report-user=ours", f"--report-host={report_host(0)}"]
-    monkeypatch.setattr(agent, "list_pods", lambda _ctx, _number: iter([pod]))  # the pod has no number
-    monkeypatch.setattr(agent, "identify_disk", lambda _ctx, _number: "")  # nor a claim
+    monkeypatch.setattr(agent._servers, "list_pods", lambda _ctx, _number: iter([pod]))  # the pod has no number
+    monkeypatch.setattr(agent._servers, "identify_disk", lambda _ctx, _number: "")  # nor a claim
     monkeypatch.setattr("hamgr_agents.set_agent.log_space._read_capacity", lambda _ctx, _pod: 0)
     assert agent.perform("monitor", ctx).rc is Ocf.RUNNING_PROMOTED
 

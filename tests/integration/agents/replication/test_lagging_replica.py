@@ -47,9 +47,9 @@ def lagging(databases):
 def read_findings(made, monkeypatch):
     """Run both monitors, and return the texts of the status's findings about the primary, by code."""
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "build_group", lambda _ctx: made.group(0))
+    monkeypatch.setattr(agent._servers, "build_group", lambda _ctx: made.group(0))
     monkeypatch.setattr(upkeep, "_note_commit_guard", lambda _group, record, _seen: record)  # it has no sidecar
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter(()))
     result = agent._upkeep.tend_server(
         ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK)
     )

@@ -35,7 +35,7 @@ class Demoted:
 
     def change_leader(self):
         self.agent = ReplicatedMariaDbAgent()
-        self.agent.build_group = lambda _: self.made.group(0)
+        self.agent._servers.build_group = lambda _: self.made.group(0)
 
     def monitor(self, after_s):
         self.now += after_s

@@ -706,8 +706,8 @@ def test_a_foreign_replica_is_warned_of_for_as_long_as_it_acknowledges(
     databases: Databases, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent, (made, foreign) = ReplicatedMariaDbAgent(), with_a_foreign_replica(databases, acknowledges=True)
-    monkeypatch.setattr(agent, "build_group", lambda _ctx: made.group(0))
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
+    monkeypatch.setattr(agent._servers, "build_group", lambda _ctx: made.group(0))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter(()))
 
     def monitor() -> tuple[str | None, str | None]:
         said = agent._upkeep.tend_server(

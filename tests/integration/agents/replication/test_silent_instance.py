@@ -90,7 +90,7 @@ def test_a_replica_that_cannot_be_promoted_leaves_the_role_to_the_master_once_th
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", is_busy)
     replica = replace(master, instance="db:1", node="n2", meta={**master.meta, "CRM_meta_clone": "1"})
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     result = agent.perform("promote", replica)
     assert (result.waiting, result.attributes.get("master-db:1")) == (True, score)
     later = replace(replica, clock=lambda: replica.clock() + 10)

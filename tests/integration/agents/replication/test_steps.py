@@ -206,8 +206,8 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
 
     # A changed parameter reaches the server that takes writes, and no other.
     agent, made = ReplicatedMariaDbAgent(), ReplicatedSet([master, replica])
-    monkeypatch.setattr(agent, "build_group", lambda ctx: made.group(ctx.number))
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
+    monkeypatch.setattr(agent._servers, "build_group", lambda ctx: made.group(ctx.number))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter(()))
 
     def reloaded(number: int, *, events: bool) -> object:
         made.terms = replace(made.terms, events=events)

@@ -101,7 +101,7 @@ def test_only_the_disk_of_a_replaced_master_has_anything_to_take_back(
     monkeypatch: pytest.MonkeyPatch, disk: str, failover: str
 ) -> None:
     """Or all that the new master has written would be in the ledger, as what the set went on without."""
-    monkeypatch.setattr(ReplicatedMariaDbAgent, "identify_own_disk", lambda *_: disk)
+    monkeypatch.setattr("hamgr_agents.set_agent.access.SetAccess.identify_own_disk", lambda *_: disk)
     assert prepared(context(Record(master=0, replaced={"1": "2@0-0-7"}, disks={"1": "old"}), MASTER))[1] == failover
 
 
@@ -130,10 +130,10 @@ def test_a_set_begins_anew_once_all_disks_on_record_are_gone() -> None:
     for handles, begins in ((("b", "c"), False), (("c", "d"), True)):
         shared, disks = MemoryRecord(dict(value)), Disks(*handles)
         ctx = replace(context(Record()), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
-        assert check_start_order(ctx, agent) is None  # it was the master, and so it had the newest data
+        assert check_start_order(ctx, agent._servers) is None  # it was the master, and so it had the newest data
         assert bool(shared.read().get("anew")) is begins
         assert (prepared(ctx)[2] == "") is begins  # an empty disk may become an empty database now
-        another = check_start_order(replace(ctx, instance="db:2"), agent)
+        another = check_start_order(replace(ctx, instance="db:2"), agent._servers)
         assert (another is not None and "db:1 is promoted first" in another.reason) is begins
 
 
@@ -163,8 +163,8 @@ def test_a_smaller_set_of_the_same_name_does_not_wait_for_a_master_that_it_has_n
     shared, disks = MemoryRecord({"master": 2, "term": 3} | left), Disks("c", "d")
     ctx = replace(context(Record(), Peer("db:0", 0)), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
     agent = ReplicatedMariaDbAgent()
-    assert check_start_order(replace(ctx, instance="db:0"), agent) is None
-    assert check_start_order(ctx, agent) is not None
+    assert check_start_order(replace(ctx, instance="db:0"), agent._servers) is None
+    assert check_start_order(ctx, agent._servers) is not None
 
 
 class Disk:
@@ -193,11 +193,11 @@ def test_a_set_that_was_renamed_goes_on_from_what_is_on_record_of_it() -> None:
     labels = {"hamgr.io/cluster": "hamgr", "hamgr.io/resource": "old"}
     pod = {"metadata": {"name": "old-2-n1", "labels": labels}, "status": {"phase": "Running"}}
     ctx = replace(context(Record()), record=shared, kube=Disk(), cache=Disk(pod))  # type: ignore[arg-type]
-    waits = check_start_order(ctx, agent)
+    waits = check_start_order(ctx, agent._servers)
     assert waits is not None
     assert (waits.waiting, waits.reason) == (True, "its data belongs to old, which is still running")
     assert shared.read() == {}
-    assert check_start_order(replace(ctx, cache=Disk()), agent) is None  # type: ignore[arg-type]
+    assert check_start_order(replace(ctx, cache=Disk()), agent._servers) is None  # type: ignore[arg-type]
     assert (shared.read(), list(shared.others())) == (before, ["web"])
 
 
@@ -227,10 +227,10 @@ def test_an_api_server_that_is_away_vouches_for_no_disk(monkeypatch: pytest.Monk
         raise Unavailable(0, "Unavailable", "no answer")
 
     agent, pod = ReplicatedMariaDbAgent(), {"spec": TEMPLATE["spec"]}
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter([pod]))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter([pod]))
     monkeypatch.setattr("hamgr_agents.set_agent.access.volume_behind", away)
     with pytest.raises(Unavailable):
-        agent.identify_disk(context(Record()), 1)
+        agent._servers.identify_disk(context(Record()), 1)
 
 
 def starting(*, prepares: bool) -> dict[str, Any]:
@@ -303,7 +303,7 @@ def test_a_master_that_is_replaced_while_it_starts_gets_a_pod_that_knows_so(know
 def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.MonkeyPatch, change: str) -> None:
     """Its start failed, and it was banned from one node after the other."""
     now, disk, agent, pod, ended = [1000.0], ["a"], ReplicatedMariaDbAgent(), starting(prepares=False), []
-    monkeypatch.setattr(agent, "identify_own_disk", lambda _ctx: disk[0])
+    monkeypatch.setattr(agent._servers, "identify_own_disk", lambda _ctx: disk[0])
     kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [])
     ctx = replace(context(Record(master=0)), kube=kube, cache=kube, clock=lambda: now[0])  # type: ignore[arg-type]
     pod["metadata"]["annotations"] = {ANNOTATION_DONORS: NOBODY}
@@ -329,7 +329,7 @@ def test_a_start_whose_donor_was_lost_waits_for_another(
 ) -> None:
     """It failed, and the instance was banned from a node that had nothing to do with it."""
     agent, pod, ended = ReplicatedMariaDbAgent(), starting(prepares=False), []
-    monkeypatch.setattr(agent, "identify_own_disk", lambda _ctx: "a")
+    monkeypatch.setattr(agent._servers, "identify_own_disk", lambda _ctx: "a")
     monkeypatch.setattr(agent, "_rival", lambda *_, **_more: None)
     master = {"metadata": {}, "status": {"podIP": runs_at}}
     kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [master])

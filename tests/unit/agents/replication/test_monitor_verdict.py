@@ -82,7 +82,7 @@ def test_a_primary_that_a_failover_replaced_waits_for_an_operator_until_it_was_c
 
 def tend_unreachable(monkeypatch, error, *, probes, is_recorded):
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "build_group", Mock(side_effect=error))
+    monkeypatch.setattr(agent._servers, "build_group", Mock(side_effect=error))
     monkeypatch.setattr("hamgr_agents.set_agent.upkeep.is_primary_on_record", lambda _ctx: is_recorded)
     ctx = ActionContext("db", "n1", {"max_lag": "10s"}, instance="db:0", interval_ms=0 if probes else 1000)
     result = agent._upkeep.tend_server(ctx, ActionResult(Ocf.OK), probes=probes)

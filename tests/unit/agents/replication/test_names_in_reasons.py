@@ -18,7 +18,7 @@ def make_group(workload, other=PRIMARY):
     agent, cache = ReplicatedMariaDbAgent(), SimpleNamespace(list=lambda _kind, labels: [])
     agent.secret_value = lambda *_: "secret"
     known = {"cache": cache, "kube": SimpleNamespace(admit=None), "workload": workload}
-    return agent.build_group(ActionContext("db", "n2", instance="db:1", peers=(other, REPLICA), **known))
+    return agent._servers.build_group(ActionContext("db", "n2", instance="db:1", peers=(other, REPLICA), **known))
 
 
 @pytest.mark.parametrize(

@@ -35,7 +35,7 @@ def test_the_master_on_record_may_be_an_instance_that_clone_max_no_longer_has(mo
     agent, cache = ReplicatedMariaDbAgent(), SimpleNamespace(list=lambda _kind, labels: [])
     monkeypatch.setattr(agent, "secret_value", lambda *_: "secret")
     known: Any = {"cache": cache, "kube": SimpleNamespace(admit=None)}
-    group = agent.build_group(ActionContext("db", "n2", instance="db:1", peers=(MASTER, REPLICA), **known))
+    group = agent._servers.build_group(ActionContext("db", "n2", instance="db:1", peers=(MASTER, REPLICA), **known))
     assert _ask_old_primary(group, 2) is None
     with pytest.raises(NoPod):
         group.locate(0)
@@ -57,7 +57,7 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
 
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", refuse)
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     cache: Any = SimpleNamespace(list=lambda _kind, labels: pods if labels["hamgr.io/instance"] == "0" else [])
     kube: Any = SimpleNamespace()
     ctx = ActionContext(
@@ -172,7 +172,7 @@ def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
         raise Refused("not this one", 1, has_more=has_more)
 
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", refuse)
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     for instance in ("db:1", "db:2", "db:0", "db:1"):
         agent.promote(ActionContext("db", "n2", instance=instance, meta=accepted_of("db:2")))
     assert accepted == ["", "anna", "", passed_on]
@@ -184,7 +184,7 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     monkeypatch.setattr(
         "hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
     )
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
     assert [score(agent, ActionContext("db", "n1", instance=f"db:{n}", meta=meta)) for n in (0, 1)] == [1000, 2000]
     heir = ActionContext("db", "n1", instance="db:1", meta=meta)
@@ -196,8 +196,8 @@ def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: 
     monkeypatch.setattr(
         "hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
     )
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
-    monkeypatch.setattr(agent, "is_up", lambda *_: True)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "is_up", lambda *_: True)
     named = ActionContext("db", "n3", instance="db:2", peers=(MASTER,), meta=accepted_of("db:2"))
     agent.promote(named)
     score(agent, replace(named, meta={}))  # a monitor after that order
@@ -208,8 +208,8 @@ def test_an_instance_on_the_node_that_an_order_names_gives_way(monkeypatch: pyte
     """It was asked again and again until the order's time was up."""
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", Mock(side_effect=Refused("a disk is awaited")))
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
-    monkeypatch.setattr(agent, "is_up", lambda *_: True)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "is_up", lambda *_: True)
     ctx = ActionContext("db", "n2", instance="db:1", meta=accepted_of("db:2"), clock=lambda: 1000.0)
     assert agent.promote(ctx).attributes == {"master-db:1": "-INFINITY"}
     assert [score(agent, replace(ctx, clock=lambda now=now: now)) for now in (1002.0, 1004.0)] == ["-INFINITY", 100]
@@ -231,7 +231,7 @@ def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: s
 
 def test_a_replica_that_lets_hamgr_not_look_serves_reads_for_max_lag_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent, "build_group", Mock())
+    monkeypatch.setattr(agent._servers, "build_group", Mock())
     monkeypatch.setattr(
         "hamgr_agents.set_agent.upkeep.Session", Mock(side_effect=pymysql.OperationalError(1045, "denied"))
     )
@@ -299,8 +299,10 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     monkeypatch.setattr(
         "hamgr_agents.set_agent.divergence.ledger_entry", Mock(side_effect=[None, TimeoutError(), entry])
     )
-    monkeypatch.setattr(agent, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
+    monkeypatch.setattr(
+        agent._servers, "list_pods", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}])
+    )
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
         assert (
@@ -329,8 +331,8 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
         monkeypatch.setattr(f"hamgr_agents.set_agent.upkeep.{name}", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.upkeep.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
-    monkeypatch.setattr(agent, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter([pod]))
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter([pod]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     assert [monitor(0), monitor(100)] == [(None, False), ("diverged-0-2-7", True)]
     for second in range(120, 3600, 40):
@@ -352,7 +354,7 @@ def test_a_witness_that_hears_nothing_gets_ready_for_a_failover_if_a_monitor_wou
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.Session", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.still_receives", lambda *_: receives)
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.stop_reconnecting", stop)
-    monkeypatch.setattr(agent, "locate", Mock())
+    monkeypatch.setattr(agent._servers, "locate", Mock())
     result = agent._monitor.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
     assert (result.rc is Ocf.OK, stop.called) == (receives, stops)
 
@@ -381,9 +383,9 @@ def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, ord
         monkeypatch.setattr(f"hamgr_agents.set_agent.upkeep.{name}", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.upkeep.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.upkeep.tend_replica", lambda *_: State("purged", stranded=True))
-    monkeypatch.setattr(agent, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
-    monkeypatch.setattr(agent, "list_pods", lambda *_: iter(()))
-    monkeypatch.setattr(agent, "read_marks", lambda *_: ("data", Marks(stray_writes="a foreign server")))
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: Mock(damage=lambda _: Damage(), record=lambda: RECORD))
+    monkeypatch.setattr(agent._servers, "list_pods", lambda *_: iter(()))
+    monkeypatch.setattr(agent._servers, "read_marks", lambda *_: ("data", Marks(stray_writes="a foreign server")))
     ctx = ActionContext("db", "n2", instance="db:1", interval_ms=1000, meta={"order_reseed": order})
     assert ("seed-db:1" in agent._upkeep.tend_server(ctx, ActionResult(Ocf.OK)).attributes) == is_reseeded
 
@@ -391,7 +393,7 @@ def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, ord
 def test_a_damaged_primary_gives_way_only_once(monkeypatch):
     agent, promote = ReplicatedMariaDbAgent(), Mock(side_effect=Damaged("db:0 gives way to db:1", 1))
     monkeypatch.setattr("hamgr_agents.set_agent.promotions.promote", promote)
-    monkeypatch.setattr(agent, "build_group", lambda _: None)
+    monkeypatch.setattr(agent._servers, "build_group", lambda _: None)
     for now in (1000.0, 1061.0):
         agent.promote(ActionContext("db", "n1", instance="db:0", clock=lambda now=now: now))
     assert [call.kwargs["may_give_way"] for call in promote.call_args_list] == [True, False]

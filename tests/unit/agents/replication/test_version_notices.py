@@ -20,7 +20,7 @@ def make_pair(monkeypatch, *images):
     """Return the agent, and the context of instance 0, whose clock moves on by ten seconds whenever it is read."""
     pods = [{"metadata": {"uid": image}, "spec": {"containers": [{"name": "db", "image": image}]}} for image in images]
     agent, times = ReplicatedMariaDbAgent(), iter(range(0, 1000, 10))
-    agent.list_pods = lambda _ctx, number: iter([pods[number]])
+    agent._servers.list_pods = lambda _ctx, number: iter([pods[number]])
     agent._upgrades._reach_sidecar = lambda *_: None
     monkeypatch.setattr(upgrades, "has_run", bool)
     peers = (Peer("db:0", 0), Peer("db:1", 1))
