@@ -154,7 +154,7 @@ def test_a_restored_set_begins_anew_beside_a_kept_disk_unless_that_may_return(ph
     cache = SimpleNamespace(list=disks.list, get=lambda _kind, name, *_: claim if name == "old" else disks.get())
     shared = MemoryRecord({"master": 1, "term": 3, "disks": {"1": "kubernetes.io/csi/csi.test^b"}})
     ctx = replace(context(Record()), record=shared, kube=disks, cache=cache)
-    assert ReplicatedMariaDbAgent()._check_start_order(ctx) is None
+    assert check_start_order(ctx, ReplicatedMariaDbAgent()._servers) is None
     assert bool(shared.read().get("anew")) is begins
 
 
@@ -206,7 +206,7 @@ def test_so_does_one_that_got_the_name_of_a_set_whose_disks_are_gone() -> None:
     gone = {"master": 0, "term": 9, "disks": {"0": "kubernetes.io/csi/csi.test^a"}}
     shared = MemoryRecord(gone, beside={"new": live})
     ctx = replace(context(Record()), record=shared, kube=Disks("b"), cache=Disk())  # type: ignore[arg-type]
-    assert ReplicatedMariaDbAgent()._check_start_order(ctx) is None
+    assert check_start_order(ctx, ReplicatedMariaDbAgent()._servers) is None
     assert shared.read() == live
 
 
@@ -214,7 +214,7 @@ def test_a_set_with_new_disks_begins_by_itself() -> None:
     others = {"web": {"master": 1, "disks": {"1": "kubernetes.io/csi/csi.test^c"}}}
     shared, disk = MemoryRecord(beside=others), Disk()
     ctx = replace(context(Record()), record=shared, kube=disk, cache=disk)  # type: ignore[arg-type]
-    waits = ReplicatedMariaDbAgent()._check_start_order(ctx)
+    waits = check_start_order(ctx, ReplicatedMariaDbAgent()._servers)
     assert waits is not None
     assert "db:0 is promoted first" in waits.reason
     assert shared.read() == {}

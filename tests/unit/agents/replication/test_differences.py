@@ -2,9 +2,9 @@
 
 from unittest.mock import Mock
 
-from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication.record import Difference, SetRecord
 from hamgr_agents.replication.tending import State
+from hamgr_agents.set_agent.differences import ReplicaDifferences
 
 from hamgr.resources.executor.agent import ActionContext
 
@@ -15,7 +15,7 @@ DIFFERS = "it differs from the primary in the rows of table app.t"
 def compare(record, seed=""):
     group = Mock(me=1, disk=lambda _: "disk", seed=lambda _: seed, update=lambda change: change(record))
     ctx = ActionContext("db", "n2", instance="db:1")
-    return ReplicatedMariaDbAgent()._compare_with_primary(ctx, group, record, Mock(), State(fit=True))[:2]
+    return ReplicaDifferences().compare_with_primary(ctx, group, record, Mock(), State(fit=True))[:2]
 
 
 def test_a_replica_that_differs_serves_no_reads():

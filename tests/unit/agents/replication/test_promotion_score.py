@@ -137,7 +137,7 @@ def test_so_is_the_replica_of_a_master_that_went_on_alone_and_has_not_handed_ove
         ActionContext("db", "n2", instance="db:1", peers=peers),
         replace(RECORD, alone="so", handover=handover),
     )
-    assert ReplicatedMariaDbAgent()._choose_score(ctx, record, State(fit=True)) == expected
+    assert ReplicatedMariaDbAgent()._scores.choose_score(ctx, record, State(fit=True)) == expected
 
 
 def test_it_still_gives_a_copy_to_a_master_that_has_lost_its_disk() -> None:
@@ -225,7 +225,7 @@ def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: s
     params = {"namespace": "default", "replica_secret": "replica", "replica_secret_key": "password", "max_lag": "10s"}
     known: Any = {"cache": SimpleNamespace(), "kube": SimpleNamespace(get=get, admit=None), "params": params}
     ctx = ActionContext("db", node, instance=instance, interval_ms=1000, peers=(MASTER, REPLICA), **known)
-    result = ReplicatedMariaDbAgent()._tend_server(ctx, ActionResult(Ocf.OK))
+    result = ReplicatedMariaDbAgent()._upkeep.tend_server(ctx, ActionResult(Ocf.OK))
     assert (result.rc, result.reason) == (rc, 'secrets "replica" not found')
 
 
@@ -265,7 +265,7 @@ def test_data_that_are_prepared_again_in_a_new_sandbox_are_no_copy_of_hours() ->
 
 def test_nor_is_a_master_demoted_for_that(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(agent._copies, "_find_own_pod", lambda _ctx: prepared("2027-01-01T00:00:00Z"))
+    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: prepared("2027-01-01T00:00:00Z"))
     known: Any = {"kube": Mock(), "cache": SimpleNamespace(back_for_s=lambda _kind: 600.0)}
     params = {"restart_grace": "10s"}
     ctx = ActionContext("db", "n1", params, instance="db:0", interval_ms=1000, peers=(MASTER, REPLICA), **known)
