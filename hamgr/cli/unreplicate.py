@@ -37,8 +37,8 @@ def _explain_mode(mode: str) -> str:
 
 def _describe(planned: unreplicating.Unreplication, workload: Workload) -> str:
     reads = "".join(
-        f"Service {name_of(step.obj)} is deleted, so its clients need the writers' Service. A dump's CronJob that "
-        "hamgr 0.9 or earlier has printed needs it too: print that again with `hamgr manifest dump`.\n"
+        f"Service {name_of(step.obj)} is deleted, so its clients need the writers' Service. A dump's CronJob "
+        f"from hamgr 0.9 or earlier then fails: print it again with `hamgr manifest dump {workload.arguments}`.\n"
         for step in planned.read_service_removal
     )
     disks = (

@@ -63,7 +63,7 @@ def test_the_same_obstacle_of_several_workloads_gives_one_warning():
 
 @pytest.mark.parametrize(
     ("code", "badge"),
-    [("unfenceable", 'failed">no ('), ("admission-unsure", 'failed">unsure ('), ("alert", 'started">yes')],
+    [("unfenceable", 'failed">no<'), ("admission-unsure", 'failed">unsure<'), ("alert", 'started">yes')],
 )
 def test_the_web_page_marks_an_obstacle_like_an_outage(code, badge):
     status = StatusDoc("a", protected=(WorkloadStatus("db", 1),), findings=(Finding(code, "", resource="db"),))
