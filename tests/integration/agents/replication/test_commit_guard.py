@@ -174,7 +174,7 @@ def test_a_primary_without_its_guard_is_replaced_only_by_its_disk(databases):
     made.gone = made.lost = {0}
     with pytest.raises(steps.NotYet, match="commit guard"):
         isolate_primary(made.group(1), 0)
-    with pytest.raises(Refused, match=r"commit guard is not connected.*--accept-loss` promotes without it.*KILL"):
+    with pytest.raises(Refused, match=r"commit guard is not connected.*--accept-loss` promotes without it.*cancelled"):
         made.promote(1)
 
 

@@ -213,7 +213,7 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     elif how == "no record":
         made.shared.value = {"master": "db:0"}
     elif how == "no certificates":
-        monkeypatch.setattr("hamgr_agents.set_agent.access.certificates_of", lambda _pod: "gone")
+        monkeypatch.setattr("hamgr_agents.mariadb_replicated.certificates_of", lambda _pod: "gone")
     else:
         ctx = replace(ctx, params={**ctx.params, "secret" if how == "no password" else "replica_secret": "gone"})
     ctx = replace(ctx, instance="db")

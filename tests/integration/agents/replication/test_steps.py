@@ -226,7 +226,7 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
 
     # So it is left by a leader that dies in a reload, or after the first statement of a demotion.
     made.terms, of_the_next = replace(made.terms, events=True), ReplicatedMariaDbAgent()
-    monkeypatch.setattr(of_the_next, "_group", lambda ctx: made.group(ctx.number))
-    monkeypatch.setattr(of_the_next, "_running", lambda *_: iter(()))
-    of_the_next._tend_server(monitor, ActionResult(Ocf.OK))
+    monkeypatch.setattr(of_the_next._servers, "build_group", lambda ctx: made.group(ctx.number))
+    monkeypatch.setattr(of_the_next._servers, "list_pods", lambda *_: iter(()))
+    of_the_next._upkeep.tend_server(monitor, ActionResult(Ocf.OK))
     assert replica.sql("SELECT @@event_scheduler") == [("ON",)]
