@@ -1,6 +1,6 @@
 """Creates the leader of a session. This is the one place that connects nodes, fencing, resources and protect."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -12,8 +12,7 @@ from hamgr.cluster.cluster import Cluster
 from hamgr.cluster.event_recorder import EventRecorder
 from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import SETS, STATE, TEMPLATES, ClusterState, WriteQueue
-from hamgr.fencing.fencer.history import EtcdRecords
-from hamgr.fencing.fencer.records import FenceRecord, Target
+from hamgr.fencing.fencer.records import Target
 from hamgr.fencing.fences import Fences
 from hamgr.fencing.guard import FenceGuard
 from hamgr.fencing.held import HeldFences
@@ -27,6 +26,7 @@ from hamgr.leader.background import Background
 from hamgr.leader.deps import ControllerDeps
 from hamgr.leader.events import Event, FenceChanged, Loop, OperationEnded, StoreChanged
 from hamgr.leader.fence_targets import FenceTargets
+from hamgr.leader.past import Past
 from hamgr.leader.round import Leader
 from hamgr.nodes.disk_timing import DiskTiming
 from hamgr.nodes.executors import Executors
@@ -41,6 +41,7 @@ from hamgr.resources.disks.disks import Disks
 from hamgr.resources.engine import ResourceEngine
 from hamgr.resources.execution.local.link import ExecutorLink
 from hamgr.resources.executor.executor import Executor
+from hamgr.resources.given_back import GivenBack
 from hamgr.resources.planner.background import BackgroundPlanner
 from hamgr.resources.planner.placement.assembly import Assembler
 from hamgr.resources.round.witnesses import Witnesses
@@ -52,27 +53,22 @@ from hamgr.store.eventlog import EventLog
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.shared import StoredRecord
-from hamgr.store.values import Snapshot
 from hamgr.threads.apart import Submit
 
 
 @dataclass(frozen=True, slots=True)
-class Past:
-    """What earlier leaders have left in etcd. snapshots: by prefix; fences: oldest first, read from `records`."""
-
-    snapshots: Mapping[str, Snapshot]
-    records: EtcdRecords
-    fences: Sequence[FenceRecord]
-
-
-@dataclass(frozen=True, slots=True)
 class Assembly:
-    """The leader, and those of its helpers that the session needs too. permission: None without Kubernetes."""
+    """The leader, and those of its helpers that the session needs too.
+
+    permission: None without Kubernetes. rehearsed: by workload, what the dry runs of its failover have found.
+    """
 
     leader: Leader
     guard: FenceGuard
     parking: Parking
     permission: Permission | None
+    given_back: GivenBack
+    rehearsed: dict[str, tuple[Finding, ...]]
 
 
 def _alert_of(sender: AlertSender, event: LoggedEvent) -> None:
@@ -87,7 +83,6 @@ def assemble_leader(
     past: Past,
     background: Background,
     loop: Loop,
-    rehearsed: dict[str, tuple[Finding, ...]],
     *,
     submit_plan: Submit,
     submit_question: Submit,
@@ -155,6 +150,7 @@ def assemble_leader(
         catalog.list_claims if catalog else lambda _: (),
     )
     silent_nodes = SilentNodes(cluster, cluster_state, observations, recorder, clock, timing)
+    rehearsed: dict[str, tuple[Finding, ...]] = {}
     permission = Permission(settings, cluster, cluster_state, observations, rehearsed, catalog) if catalog else None
     describe_protected = permission.describe_protected if permission else lambda _: ()
     targets = FenceTargets(
@@ -250,7 +246,8 @@ def assemble_leader(
         node_monitor=node_monitor,
         resources=resources,
     )
-    return Assembly(leader, guard, parking, permission)
+    given_back = GivenBack(settings, cluster, cluster_state, recorder, deps.cache, deps.store, leadership)
+    return Assembly(leader, guard, parking, permission, given_back, rehearsed)
 
 
 def _make_executor(

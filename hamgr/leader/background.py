@@ -28,12 +28,16 @@ from hamgr.resources.image_recorder import ImageRecorder
 from hamgr.resources.pods.endings import Endings
 from hamgr.store.leadership import Leadership
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import Part
 lazy from hamgr.leader import etcd_watch
 lazy from hamgr.leader.etcd_watch import EtcdWatch
 
 
 class Background:
-    """The threads of one session, and the gate that its requests to Kubernetes pass."""
+    """The threads of one session, and the gate that its requests to Kubernetes pass.
+
+    chores: its own, for the list of parts.
+    """
 
     def __init__(
         self,
@@ -88,7 +92,8 @@ class Background:
             self.chores.append(self.etcd)
         self.chores.append(ImageRecorder(self.kube, deps.cache, cluster, self.workloads.known))
         self.attacher_lease = AttacherLease(self.kube, deps.cache, deps.clock) if self.kube and deps.cache else None
-        self.chores += [self.attacher_lease] if self.attacher_lease else []
+        if self.attacher_lease is not None:
+            self.chores.append(self.attacher_lease)
         self._source: ConfigMapSource | None = None
         if settings.config_map and self.kube is not None:
             place, events = settings.config_map, self.kube_events
@@ -96,17 +101,18 @@ class Background:
                 place, self.kube, deps.store, leadership, deps.registry.specs, events, on_source
             )
 
-    def begin(self, namespaces: Iterable[str], disks: Iterable[tuple[str, str]], fenced: Iterable[str] = ()) -> None:
+    def begin(
+        self, parts: Part, namespaces: Iterable[str], disks: Iterable[tuple[str, str]], fenced: Iterable[str]
+    ) -> None:
         """Make late requests of past leaders void, and tell Kubernetes from now on who leads and what happens.
 
-        namespaces, disks, fenced: as `Stamping.begin` takes them.
+        parts: all of the session's, which start here too. namespaces, disks, fenced: as `Stamping.begin` takes them.
         """
         self.stamping.begin(namespaces, disks, self._token, fenced)
         self._lease.begin()
         self._status_map.begin()
         self.kube_events.begin()
-        for chore in self.chores:
-            chore.begin()
+        parts.begin()
         if self._source is not None:
             self._source.begin()
 
@@ -114,12 +120,11 @@ class Background:
         """Why the cluster file in the ConfigMap is not in force; empty: it is, or there is none."""
         return "" if self._source is None else self._source.trouble
 
-    def close(self) -> None:
-        """End them all; the next leader goes on."""
+    def close(self, parts: Part) -> None:
+        """End all threads, also those of the parts. The next leader goes on."""
         if self._source is not None:
             self._source.close()
-        for chore in self.chores:
-            chore.close()
+        parts.close()
         self._lease.close()
         self._status_map.close()
         self.kube_events.close()

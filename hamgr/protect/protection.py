@@ -17,7 +17,6 @@ from hamgr.cluster.settings import ControllerSettings
 from hamgr.cluster.state import ClusterState
 from hamgr.fencing.fencer.records import FenceRecord
 from hamgr.fencing.fences import Fences
-from hamgr.keep_data.snapshots.keeper import SnapshotKeeper
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import Kind, Obj, name_of, uid_of
@@ -50,10 +49,11 @@ from hamgr.protect.workloads.write_probe import has_failed_write_probe
 from hamgr.store.shared import StoredRecord
 from hamgr.threads.apart import Submit
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import PartGroup, StatusEdit, apply_edits
 
 
-class Protection:
-    """Used by the control thread alone."""
+class Protection(PartGroup):
+    """The group of the chores that watch protected workloads. Used by the control thread alone."""
 
     def __init__(
         self,
@@ -77,12 +77,10 @@ class Protection:
         submit: Submit,
         tell: Callable[[Note, Kind, Obj], None],
         reached: StoredRecord | None = None,
-        schedules: StoredRecord | None = None,
     ) -> None:
         """submit: runs a request to Kubernetes beside the control loop. tell: creates a Kubernetes Event.
 
         reached: where to keep the connections that worked. Without it, no pod is dialed.
-        schedules: where to keep which workloads have a schedule of snapshots.
         """
         catalog = permission.catalog
         self._settings = settings
@@ -108,7 +106,7 @@ class Protection:
             else None
         )
         replacement = ListedPodReplacement(kube, nodes.take_last_look)
-        self.chores: list[Chore] = [
+        chores: list[Chore] = [
             reports,
             self._retries,
             self._holds,
@@ -116,7 +114,7 @@ class Protection:
             ProbeWatch(wake, clock, now, kube, catalog, sightings),
         ]
         if dials is not None:
-            self.chores += (
+            chores += (
                 dials,
                 PodNetworks(
                     settings=settings,
@@ -130,10 +128,9 @@ class Protection:
                     sightings=sightings,
                 ),
             )
-            self.chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
-        self.chores.append(replacement)
-        self._snapshots = SnapshotKeeper(kube, catalog, schedules, now, wake)
-        self.chores.append(self._snapshots)
+            chores.append(UnreadyDials(cluster_state, observations, wake, now, catalog, sightings))
+        chores.append(replacement)
+        super().__init__(chores)
 
         mover = DiskMover(kube, catalog.cache, clock)
         watch = ServiceWatch(
@@ -202,7 +199,6 @@ class Protection:
         has_changed |= self._bars.advance(self.failovers.acquitted_nodes)
         has_changed |= self._has_removed_taint()
         has_changed |= self._have_names_changed()
-        has_changed |= self._snapshots.take_change()
         return has_changed
 
     def _void_greetings(self) -> None:
@@ -224,7 +220,7 @@ class Protection:
         self._names = self._known.of((workloads,), lambda: {each.id for each in workloads})
         return before is not self._names and before != self._names
 
-    def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
+    def prepare_status(self) -> StatusEdit:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._cluster.file is not None else []
         found = [*self._reporter.overlaps.findings, *self.diskless.findings, *self._report_taints()]
@@ -235,20 +231,20 @@ class Protection:
         unheard = frozenset(self._observations.list_never_heard(others))
         view = replace(view, unheard=unheard, first_starts=self._first_starts.notices)
         view = replace(view, answering_nodes=self._nodes.select_answering(view.dead_nodes))
-        return partial(self._add_to, workloads, view, options, found)
+        add_workloads = partial(self._add_workloads, workloads, view, options, found)
+        return partial(apply_edits, [add_workloads, super().prepare_status()])
 
-    def _add_to(
+    def _add_workloads(
         self, workloads: list[Workload], view: FailoverView, options: Values, found: list[Finding], doc: StatusDoc
     ) -> StatusDoc:
         outages = (finding for each in workloads for finding in view.list_findings(each, self._catalog.cache))
         unheard = (notice for each in workloads for notice in view.list_unheard(each))
-        doc = replace(
+        return replace(
             doc,
             protected=tuple(self._summarize(each, view, options) for each in workloads),
             findings=(*found, *outages, *view.killed_starts, *view.contests, *view.doubts, *doc.findings),
             notices=(*unheard, *view.first_starts, *doc.notices),
         )
-        return self._snapshots.add_to(doc)
 
     def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
         last = view.last_outages.get(workload.id)

@@ -3,6 +3,7 @@
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
+from collections.abc import Iterable, Iterator
 
 import structlog
 
@@ -10,14 +11,16 @@ from hamgr.api.conditions import Condition
 from hamgr.api.status import Finding
 from hamgr.kube.errors import KubeError
 from hamgr.store.errors import StoreError
+from hamgr.threads.part import LogEntry, Part
 
 log = structlog.get_logger(__name__)
 
 
-class Chore(ABC):
-    """Calls `run_once` in its own thread until it is closed.
+class Chore(Part, ABC):
+    """A part that calls `run_once` in its own thread until it is closed.
 
-    The status shows `findings` and `notices`, and the notifier sends alerts about `conditions`.
+    `run_once` reports by replacing `findings`, `notices` and `conditions` as a whole, and by appending to `news`.
+    Other threads read them through the methods of `Part`.
     """
 
     pause_s = 2.0
@@ -26,7 +29,7 @@ class Chore(ABC):
         self.findings: tuple[Finding, ...] = ()
         self.notices: tuple[Finding, ...] = ()
         self.conditions: tuple[Condition, ...] = ()
-        self.news: deque[tuple[str, str]] = deque()  # code and text of warnings that the session records as events
+        self.news: deque[tuple[str, str]] = deque()  # the code and text of each warning for the event log
         self._is_closed = False
         self._woken = threading.Event()
 
@@ -44,6 +47,20 @@ class Chore(ABC):
     def close(self) -> None:
         self._is_closed = True
         self.wake()
+
+    def take_events(self) -> Iterator[LogEntry]:
+        while self.news:
+            code, text = self.news.popleft()
+            yield LogEntry(code, text)
+
+    def list_findings(self) -> Iterable[Finding]:
+        return self.findings
+
+    def list_notices(self) -> Iterable[Finding]:
+        return self.notices
+
+    def list_conditions(self) -> Iterable[Condition]:
+        return self.conditions
 
     def _repeat(self) -> None:
         last_error = ""

@@ -27,6 +27,7 @@ from hamgr.protect.workloads.workload import Workload, parse_reference
 from hamgr.store.errors import StoreFull, Unreadable
 from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import StatusEdit
 
 KEY = "disks"
 _RESTORING_S = 0.2  # an owner reads the list of outages as soon as the command has ended
@@ -96,7 +97,10 @@ class DiskWatch(Chore):
         has_changed, self._has_changed = self._has_changed, False
         return has_changed
 
-    def add_to(self, status: StatusDoc) -> StatusDoc:
+    def prepare_status(self) -> StatusEdit:
+        return self._add_disks
+
+    def _add_disks(self, status: StatusDoc) -> StatusDoc:
         return replace(status, disks=self._space.disks)
 
     def run_once(self) -> None:

@@ -14,6 +14,7 @@ from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CRON_JOB, JOB, Obj, is_terminating, labels_of, uid_of
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import StatusEdit
 
 REMIND_S = 86400.0
 _LOOK_S = 20.0
@@ -50,7 +51,10 @@ class DumpWatch(Chore):
         self._states: dict[str, DumpState] = {}  # by the CronJob's UID, at the last look
         self._dumps: tuple[DumpStatus, ...] = ()
 
-    def add_to(self, status: StatusDoc) -> StatusDoc:
+    def prepare_status(self) -> StatusEdit:
+        return self._add_dumps
+
+    def _add_dumps(self, status: StatusDoc) -> StatusDoc:
         return replace(status, dumps=self._dumps)
 
     def run_once(self) -> None:

@@ -51,6 +51,7 @@ from hamgr.protect.workloads.catalog import Catalog
 from hamgr.protect.workloads.workload import Workload
 from hamgr.store.shared import StoredRecord
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import StatusEdit
 
 _LOOK_S = 10.0
 _LOOK_PER_SNAPSHOT_S = 0.04  # each look lists them all, so many snapshots are looked at less often
@@ -217,12 +218,15 @@ class SnapshotKeeper(Chore):
             self._states, self.findings, self._has_changed = states, findings, True
             self._wake()
 
-    def take_change(self) -> bool:
+    def tend(self) -> bool:
         """Return whether there is something new for the status."""
         has_changed, self._has_changed = self._has_changed, False
         return has_changed
 
-    def add_to(self, status: StatusDoc) -> StatusDoc:
+    def prepare_status(self) -> StatusEdit:
+        return self._add_schedules
+
+    def _add_schedules(self, status: StatusDoc) -> StatusDoc:
         if not (states := self._states):
             return status
         return replace(status, protected=tuple(replace(e, snapshots=states.get(e.id)) for e in status.protected))

@@ -1,7 +1,7 @@
 """Turns the watchers' conditions into messages, and follows each message until every recipient has it."""
 
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import inf
 
@@ -13,6 +13,7 @@ from hamgr.api.incident import text_of
 from hamgr.cluster.event_recorder import clean_text
 from hamgr.leader.alerting.records import Told, ToldRecords
 from hamgr.threads.chore import Chore
+from hamgr.threads.part import LogEntry
 
 RETRY_S = 3600.0  # after the sender has given up on a recipient
 FLAPPING_LASTS_S = 300.0  # before the all-clear of a subject that keeps changing
@@ -36,7 +37,7 @@ class _Subject:
 
 
 class Notifier(Chore):
-    """events: the messages for the event log. The control thread takes them."""
+    """Runs in its own thread. The control thread takes its messages for the event log."""
 
     pause_s = 1.0
 
@@ -52,19 +53,24 @@ class Notifier(Chore):
         self._sender = sender
         self._records = records
         self._told = records.by_key
-        self._list_conditions = list_conditions
+        self._gather_conditions = list_conditions
         self._clock = clock
         self._subjects = {key: _Subject(clock()) for key in self._told}
         self._unrecorded_until = -inf
-        self.events: deque[Event] = deque()
+        self._events: deque[Event] = deque()
 
     @property
     def is_sending(self) -> bool:
         """Whether the next leader would repeat a message that has just been sent. From any thread."""
         return self._clock() < self._unrecorded_until
 
+    def take_events(self) -> Iterator[LogEntry]:
+        while self._events:
+            event = self._events.popleft()
+            yield LogEntry(event.code, event.text, event.level, event.node, event.resource, event.data)
+
     def run_once(self) -> None:
-        if (conditions := self._list_conditions()) is None:
+        if (conditions := self._gather_conditions()) is None:
             return
         stated = {each.key: each for each in conditions if each.key in self._told or each.state not in (WELL, UNKNOWN)}
         recipients = self._sender.list_recipients() if stated or self._told else []
@@ -159,7 +165,7 @@ class Notifier(Chore):
         for condition in conditions:
             subject = self._subjects.get(condition.key)
             if subject is not None and subject.previous is not None and condition.is_logged:
-                self.events.append(self._describe([condition]))
+                self._events.append(self._describe([condition]))
 
     def _send_messages(self, conditions: Iterable[Condition], recipients: Sequence[str]) -> None:
         messages: dict[tuple[str, tuple[str, ...]], list[Condition]] = defaultdict(list)

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterable
 from itertools import chain
-from typing import Protocol
 
 from hamgr.api.conditions import Condition
 from hamgr.api.status import StatusDoc
@@ -21,19 +20,18 @@ OF_THE_STATUS = (
 )
 
 
-class Watcher(Protocol):
-    """A part of the leader that looks by itself. It replaces its conditions as a whole, in any thread."""
-
-    conditions: tuple[Condition, ...]
-
-
 class Watchers:
     """Used by the notifier's thread."""
 
-    def __init__(self, get_status: Callable[[], StatusDoc | None], parts: Callable[[], Iterable[Watcher]]) -> None:
-        """get_status: returns what this leader has published last, or None if it is not sure to lead."""
+    def __init__(
+        self, get_status: Callable[[], StatusDoc | None], list_part_conditions: Callable[[], Iterable[Condition]]
+    ) -> None:
+        """get_status: returns what this leader has published last, or None if it is not sure to lead.
+
+        list_part_conditions: returns the conditions of the leader's parts.
+        """
         self._get_status = get_status
-        self._parts = parts
+        self._list_part_conditions = list_part_conditions
         self._status: StatusDoc | None = None
         self._of_status: list[Condition] = []
 
@@ -43,4 +41,4 @@ class Watchers:
         if status is not self._status:
             self._of_status = [each for list_conditions in OF_THE_STATUS for each in list_conditions(status)]
             self._status = status
-        return chain(self._of_status, *(part.conditions for part in self._parts()))
+        return chain(self._of_status, self._list_part_conditions())

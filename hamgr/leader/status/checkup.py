@@ -36,6 +36,7 @@ from hamgr.resources.executor.registry import Registry
 from hamgr.resources.executor.sets import fails_over_by_disk
 from hamgr.store.leadership import Leadership
 from hamgr.store.shared import StoredRecord
+from hamgr.threads.chore import Chore
 
 _CHEAP_S = 0.05  # of CPU; such checks are repeated for every status
 _SHARE = 0.01  # of a processor, for costlier ones
@@ -64,7 +65,7 @@ class _Result:
 
 
 class Checkup:
-    """`prepare` and `advance` belong to the control thread."""
+    """`prepare` and `advance` belong to the control thread. chores: its own, for the list of parts."""
 
     def __init__(
         self,
@@ -106,6 +107,7 @@ class Checkup:
         self.is_pending = False  # whether the last status says of something that it is not checked yet
         self.rehearsals: Rehearsals | None = None
         self.labels: LabelWatch | None = None
+        self.chores: list[Chore] = []
         previous, tell = _read_status(deps), background.kube_events.tell
         self._published = previous
         self._events = VerdictEvents(tell, previous)
@@ -115,11 +117,11 @@ class Checkup:
         pulls = AdvancePulls(background.images, clock, awaited)
         self.rehearsals = Rehearsals(kube, deps.cache, pulls, rehearsed, clock, self._note_news, deps.store.config)
         self.rehearsals.inherit(_list_checked(previous), (*previous.findings, *previous.notices))
-        background.chores.append(self.rehearsals)
+        self.chores.append(self.rehearsals)
         if deps.catalog is not None:
             record = StoredRecord(deps.store, leadership, KEY)
             self.labels = LabelWatch(self.rehearsals.kube, deps.catalog, record, tell, clock, self._note_news)
-            background.chores.append(self.labels)
+            self.chores.append(self.labels)
 
     def advance(self) -> bool:
         """Record the events about verdicts. Return whether there is something new for the status."""
@@ -154,7 +156,7 @@ class Checkup:
             lambda: self._published,
         )
 
-    def announce(self, status: StatusDoc) -> None:
+    def note_published(self, status: StatusDoc) -> None:
         """Create the events for the changed verdicts of a finished status."""
         self._published = status
         if self._result is not None:

@@ -1,10 +1,10 @@
 """What the leader publishes for people: the status document, made anew whenever something in it has changed."""
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
-from functools import partial, reduce
+from functools import partial
 from typing import Any
 
 import structlog
@@ -55,6 +55,7 @@ from hamgr.resources.runnable import find_misused_units
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.threads.apart import Submit
+from hamgr.threads.part import Part, apply_edits
 
 log = structlog.get_logger(__name__)
 
@@ -98,15 +99,14 @@ class Reporter:
         *,
         submit: Submit,
         outlook: Outlook,
-        others: Callable[[], Iterable[Finding]] = tuple,
-        notices: Callable[[], Iterable[Finding]] = tuple,
         not_parked: Callable[[], Mapping[str, str]] = dict,
-        extend: Callable[[], Callable[[StatusDoc], StatusDoc]] | None = None,
+        parts: Part | None = None,
         checkup: Checkup | None = None,
-        additions: Sequence[Callable[[StatusDoc], StatusDoc]] = (),
     ) -> None:
-        """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
-        findings of others. extend: as `Protection.prepare_status`. additions: such as `DiskWatch.add_to`."""
+        """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in.
+
+        parts: all of the leader's, which add their findings and their own fields.
+        """
         self._cluster = leader.cluster
         self._cluster_state = leader.cluster_state
         self._transitions = leader.resources.transitions
@@ -132,13 +132,10 @@ class Reporter:
         self._disks = leader.resources.disks
         self._standbys = standbys
         self._not_parked = not_parked
-        self._others = others
-        self._extend = extend
-        self._notices = notices
+        self._parts = parts or Part()
         self._submit = submit
         self._outlook = outlook
         self._checkup = checkup
-        self._additions = additions
         self._making: _Making | None = None
         self._writing: Future[None] | None = None
         self._patience = Patience()
@@ -168,6 +165,8 @@ class Reporter:
 
         news: whether anything has happened in this round; without, it is looked at again from time to time only.
         """
+        if self._checkup is not None and self._checkup.advance():
+            news = True
         self._outlook.advance()
         self._write_when_made()
         self._news = self._news or news or (self._making is None and self._outlook.is_complete and self.lags())
@@ -236,7 +235,7 @@ class Reporter:
             return
         self._published, self._published_at = document, self._at
         if self._checkup is not None:
-            self._checkup.announce(document)
+            self._checkup.note_published(document)
 
     def _published_text(self) -> str:
         return "" if self._published is None else self._published.updated_at
@@ -270,14 +269,13 @@ class Reporter:
             unprobed=frozenset(entry.id for entry in entries if history.is_unprobed(entry)),
         )
         situation = self._outlook.situation() if self._outlook.is_complete else None
-        steps = [self._extend()] if self._extend else []
+        edits = [self._parts.prepare_status()]
         if self._checkup is not None:
             is_settled = situation is not None
-            steps.append(self._checkup.prepare(is_failing_over=bool(self._fences.running), is_settled=is_settled))
-        steps += self._additions
+            edits.append(self._checkup.prepare(is_failing_over=bool(self._fences.running), is_settled=is_settled))
 
         def fill_in() -> StatusDoc:
-            return reduce(lambda document, step: step(document), steps, draft.filled_in())
+            return apply_edits(edits, draft.filled_in())
 
         return _Making(self._submit(partial(self._timed, fill_in)), None if cib is None else insight, situation)
 
@@ -349,7 +347,7 @@ class Reporter:
             transition=self._transition(),
             nodes=tuple(map(self._node, self._cluster.nodes)),
             adopted=self._adopted.list_workloads(),
-            notices=(*self._unseen_disks(), *self._notices()),
+            notices=(*self._unseen_disks(), *self._parts.list_notices()),
             findings=tuple(self._noticed()),
         )
 
@@ -471,7 +469,7 @@ class Reporter:
             pinned = {name for pin in pins for name in self._cluster.configured.companions(pin.primitive)}
             yield from self._executors.list_findings(self._cluster.configured.primitives, pinned)
             yield from (pin.build_finding() for pin in pins)
-        yield from self._others()
+        yield from self._parts.list_findings()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)
 

@@ -22,8 +22,10 @@ from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
 from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.services import SERVICE_NAME
 from hamgr.leader import session
+from hamgr.leader.applied_file import AppliedFile
 from hamgr.leader.deps import ControllerDeps
 from hamgr.leader.events import Vacancy
+from hamgr.leader.kube_changes import KubeChanges
 from hamgr.leader.loop import Controller
 from hamgr.leader.requests.handlers import Following, Inquiry, RequestHandlers
 from hamgr.leader.status.draft import Draft
@@ -319,7 +321,7 @@ def test_a_term_that_cannot_be_opened_leaves_no_threads_behind(run: Any, monkeyp
         tried.append(1)
         raise ValueError("odd")
 
-    monkeypatch.setattr("hamgr.leader.session.LeaderSession._configure", fail)
+    monkeypatch.setattr("hamgr.leader.applied_file.AppliedFile._load", fail)
     run()
     wait_until(lambda: len(tried) >= 3)
     wait_until(lambda: sum(thread.name == "executor" for thread in threading.enumerate()) <= 1)
@@ -449,9 +451,9 @@ def test_however_long_it_takes_to_read_a_large_cluster_the_leadership_is_renewed
 
         return slow
 
-    monkeypatch.setattr(session, "Past", slowly(session.Past))
+    monkeypatch.setattr(session, "read_past", slowly(session.read_past))
     monkeypatch.setattr(session, "assemble_leader", slowly(session.assemble_leader))
-    monkeypatch.setattr(session.LeaderSession, "_configure", slowly(session.LeaderSession._configure))
+    monkeypatch.setattr(AppliedFile, "_load", slowly(AppliedFile._load))
     run()
     wait_until(lambda: store.get("status") is not None, 30)
 
@@ -564,7 +566,7 @@ def test_what_changes_in_others_namespaces_makes_no_round(
     run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     taken: list[str] = []
-    monkeypatch.setattr(session.LeaderSession, "_kube_changed", lambda _, e: taken.append(e.obj["metadata"]["name"]))
+    monkeypatch.setattr(KubeChanges, "take", lambda _, e: taken.append(e.obj["metadata"]["name"]))
     running = configured(run, store)
     for name, namespace in (("theirs", "shop"), ("ours", "default")):
         running.controller.kube_changed(POD, "MODIFIED", {"metadata": {"name": name, "namespace": namespace}}, None)

@@ -101,7 +101,7 @@ def test_a_restore_is_a_warning_after_90_s_whoever_leads_and_hides_no_other(worl
     assert (task, world.codes) == ("restore_unfinished", ["restore-unfinished"])
     assert f"it is stopped. If that command was interrupted, run `kubectl hamgr restore {DB}`" in text
     stopped = StatusDoc("test", protected=(WorkloadStatus(DB),)).with_more([Finding("unfenceable", "", resource=DB)])
-    assert len(world.watch.add_to(stopped).found) == 1
+    assert len(world.watch.prepare_status()(stopped).found) == 1
 
 
 def test_a_restore_is_followed_closely_until_it_counts_as_unfinished(world):
