@@ -69,8 +69,11 @@ def ordered_after(cib: Cib, names: Iterable[str], then: str, kind: str = "") -> 
     if then == "promote":  # what is ordered to start runs already, or its promotion waits for its own start
         chosen = (order for order in chosen if then in (order.then_action, *(one.action for one in order.sets)))
     sides = [side for order in chosen for side in _sides(order)]
-    tops, found = _tops(cib) if sides else {}, {}
-    for name in names if sides else ():
+    if not sides:
+        return {}
+    tops = _tops(cib)
+    found = {}
+    for name in names:
         own = _places([name], tops)
         wholes = {part.id for place in own for part in tree(cib.resources[place]) if not isinstance(part, Primitive)}
         wholes |= {tag for tag, members in cib.tags.items() if wholes.intersection(members)}
