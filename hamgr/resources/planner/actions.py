@@ -12,39 +12,69 @@ ASIDES = ("notify", "monitor", "cancel")
 
 
 def remove_actions(transition: Transition, gone: Set[int]) -> Transition:
-    """The transition without these actions. What has waited for one of them waits no more."""
+    """Return the transition without the actions in `gone`. Actions that waited for them no longer wait."""
     return replace(
         transition,
         actions=tuple(action for action in transition.actions if action.id not in gone),
         edges=tuple(edge for edge in transition.edges if gone.isdisjoint(edge)),
-        summary=tuple(_left_of(transition, gone)),
+        summary=tuple(_trim_summary(transition, gone)),
     )
 
 
-def _left_of(transition: Transition, gone: Collection[int]) -> Iterator[SummaryLine]:
-    """The summary without these actions. What is not started again is stopped all the same."""
-    told = [action for action in transition.actions if action.task not in ASIDES]
-    goes_on = {action.resource for action in told if action.id not in gone}
-    put_off = {(action.resource, action.task) for action in told if action.id in gone}
-    untouched = {resource for resource, _ in put_off} - goes_on
+def _trim_summary(transition: Transition, gone: Collection[int]) -> Iterator[SummaryLine]:
+    """Yield the summary without these actions. A restart or a move that loses only its start becomes a stop."""
+    still_changed = set()
+    deferred = set()
+    deferred_starts = set()
+    for action in transition.actions:
+        if action.task in ASIDES:
+            continue
+        if action.id not in gone:
+            still_changed.add(action.resource)
+            continue
+        deferred.add(action.resource)
+        if action.task == "start":
+            deferred_starts.add(action.resource)
+    untouched = deferred - still_changed
     for line in transition.summary:
-        if line.task or (line.resource not in untouched and (line.resource, "start") not in put_off):
+        if line.task:  # a fence
             yield line
-        elif line.resource not in untouched and line.action != "start":
+        elif line.resource in untouched:
+            continue
+        elif line.resource not in deferred_starts:
+            yield line
+        elif line.action != "start":
             source = line.source or line.node or line.dest
             yield SummaryLine("stop", line.resource, node=source, role=line.role, source=source, blocked=line.blocked)
 
 
+def list_actions(transition: Transition, *tasks: str) -> list[GraphAction]:
+    """Return the actions with one of these tasks, including pseudo actions such as the start of a whole group."""
+    return [action for action in transition.actions if action.task in tasks]
+
+
+def list_resource_actions(transition: Transition, *tasks: str) -> list[GraphAction]:
+    """Return the actions with one of these tasks that an agent runs. Pseudo actions are left out."""
+    return [action for action in transition.actions if action.kind == "rsc" and action.task in tasks]
+
+
+def find_fenced_nodes(transition: Transition) -> set[str]:
+    """Return the nodes that the transition fences."""
+    return {action.node for action in transition.actions if action.task == "stonith"}
+
+
 def is_probe(action: GraphAction) -> bool:
-    """Whether it looks once whether a resource runs."""
+    """Return whether the action is a probe: a single monitor that finds out whether a resource runs."""
     return action.kind == "rsc" and action.task == "monitor" and not action.interval_ms
 
 
 def has_task(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
-    """Whether the transition has this task for one of these instances."""
+    """Return whether the transition has this task for one of these instances."""
     names = {peer.instance for peer in peers}
     return any(action.task == task and action.resource in names for action in transition.actions)
 
 
 def describe_action(action: GraphAction, names: Names) -> str:
-    return f"the {'probe' if is_probe(action) else action.task} of {names.of(action.resource)} on {action.node}"
+    """Return the action in words, such as "the start of mariadb on n1"."""
+    task = "probe" if is_probe(action) else action.task
+    return f"the {task} of {names.of(action.resource)} on {action.node}"

@@ -36,7 +36,15 @@ class Draft:
         return cib, self.schedule(cib)
 
     def get_peers(self, primitive: str) -> tuple[Peer, ...]:
+        """Return the instances of a primitive, with their nodes and roles."""
         return self._peers.get(primitive, ())
+
+    def list_peers(self, primitives: Iterable[str]) -> list[Peer]:
+        """Return the instances of all these primitives."""
+        peers: list[Peer] = []
+        for primitive in primitives:
+            peers += self.get_peers(primitive)
+        return peers
 
     @cached_property
     def _peers(self) -> Mapping[str, tuple[Peer, ...]]:
@@ -48,7 +56,9 @@ class Draft:
         """Return whether its agent promotes. The disk below a database only follows the role of its group."""
         primitives = self.configured.primitives
         primitive = primitives.get(resource) or primitives.get(f"{resource}:0")
-        spec = None if primitive is None else self.snapshot.agents.get(name_of(primitive.agent))
+        if primitive is None:
+            return False
+        spec = self.snapshot.agents.get(name_of(primitive.agent))
         return spec is not None and any(action.name == "promote" for action in spec.actions)
 
     def find_sets(self, task: str) -> list[str]:
@@ -59,6 +69,11 @@ class Draft:
     @cached_property
     def busy_replicas(self) -> list[GraphAction]:
         """The running starts and stops of replicas. The rest of their set need not wait for them."""
-        actions = (each.action for each in self.activity.running if each.stops_replica or each.action.task == "start")
-        known = (action for action in actions if action.resource in self.configured.primitives)
-        return [action for action in known if self.configured.unique.get(base_of(action.resource))]
+        busy = []
+        for running in self.activity.running:
+            action = running.action
+            if not running.stops_replica and action.task != "start":
+                continue
+            if action.resource in self.configured.primitives and self.configured.unique.get(base_of(action.resource)):
+                busy.append(action)
+        return busy

@@ -24,7 +24,8 @@ class Wait:
         return self.describe(NO_NAMES)
 
     def describe(self, names: Names) -> str:
-        return f"{self.task} of {names.of(self.resource)}{self.node and f' on {self.node}'} waits: {self.reason}"
+        place = f" on {self.node}" if self.node else ""
+        return f"{self.task} of {names.of(self.resource)}{place} waits: {self.reason}"
 
 
 @dataclass(slots=True)
@@ -44,8 +45,8 @@ class Plan:
     # Replication
     postponed: tuple[Wait, ...] = ()  # restarts and role changes that directives keep out of `transition`
     later_restarts: tuple[SummaryLine, ...] = ()  # the rest of a rolling restart
-    later_starts: tuple[GraphAction, ...] = ()  # the starts of that rest which need a check
-    starts_after_switchover: tuple[GraphAction, ...] = ()  # of those, a primary's that are its only reason to hand over
+    later_starts: tuple[GraphAction, ...] = ()  # the starts of `later_restarts` that need a check
+    starts_after_switchover: tuple[GraphAction, ...] = ()  # those of a primary that hands over only to restart
     wanted_demotions: frozenset[str] = frozenset()  # primitives that the constraints alone would demote
     poll: bool = False  # plan again after a pause, since no event may announce that a replica is ready
 
@@ -57,7 +58,15 @@ class Plan:
     awaits_probes: bool = False
     replan: str = ""  # why another plan is needed after this one
 
+    def adopt(self, cib: Cib, transition: Transition) -> None:
+        """Take over a trial: the scheduler's input, and its answer."""
+        self.cib = cib
+        self.transition = transition
+
     def list_waits(self) -> list[Wait]:
         """Return the waits that an operator cares about: no monitors, notifications or pseudo actions."""
-        actions = (each for each in self.transition.actions if each.kind == "rsc" and each.task not in ASIDES)
-        return [*self.postponed, *(self.waiting[each.id] for each in actions if each.id in self.waiting)]
+        waits = list(self.postponed)
+        for action in self.transition.actions:
+            if action.id in self.waiting and action.kind == "rsc" and action.task not in ASIDES:
+                waits.append(self.waiting[action.id])
+        return waits
