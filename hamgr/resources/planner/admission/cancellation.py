@@ -1,8 +1,8 @@
-"""Which starts under way a transition need not wait for, since it stops their instances. Pure.
+"""Find the running starts that a transition may cancel, because it stops their instances. These functions are pure.
 
-A start may wait for minutes: for a disk, an image, or what has failed meanwhile. Pacemaker waits for its end. Here
-it is called off for an operator's order and for a recovery, but not for a better node: a crash recovery that takes
-longer than failure-timeout would be begun again for ever. For the instances of a set see `busy_replicas`.
+A start may wait for minutes: for a disk, an image, or a resource that has failed meanwhile. Pacemaker waits for its
+end. hamgr cancels it for an operator's order and for a recovery, but not for a better node: a crash recovery that
+takes longer than failure-timeout would begin again for ever. For the instances of a set, see `busy_replicas`.
 """
 
 from collections.abc import Collection, Iterable
@@ -25,41 +25,57 @@ def find_cancelled_starts(
     """Return the running starts that the transition's stops may interrupt."""
     planned = {(each.task, each.entry, each.node): each for each in transition.actions if each.kind == "rsc"}
     failed = find_failed(replace(each, resources=tuple(filter(is_active, each.resources))) for each in states)
+    cancelled = []
+    for operation in running:
+        start = operation.action
+        if start.task != "start" or number_of(start.resource) is not None:
+            continue
+        if ("stop", start.entry, start.node) not in planned:
+            continue
+        next_start = planned.get(("start", start.entry, start.node))
+        if _needs_failed_resource(cib, base_of(start.resource), failed) or _is_outdated(operation, next_start):
+            cancelled.append(start)
+    return cancelled
 
-    def is_wanted(each: RunningAction) -> bool:
-        start = each.action
-        own = base_of(start.resource)
-        if (others := failed - {own}) and not others.isdisjoint(needed_by(cib, own)):
-            return True
-        again = planned.get(("start", start.entry, start.node))
-        return each.superseded and not (again is not None and _is_reload(start, again, each.force_restart))
 
-    starts = (each for each in running if each.action.task == "start" and number_of(each.action.resource) is None)
-    return [
-        each.action for each in starts if ("stop", each.action.entry, each.action.node) in planned and is_wanted(each)
-    ]
+def _needs_failed_resource(cib: Cib, resource: str, failed: set[str]) -> bool:
+    others = failed - {resource}
+    return bool(others) and not others.isdisjoint(needed_by(cib, resource))
+
+
+def _is_outdated(operation: RunningAction, next_start: GraphAction | None) -> bool:
+    """Return whether an operator has changed the resource since its start began, by more than a reload can apply."""
+    if not operation.superseded:
+        return False
+    return next_start is None or not _is_reload(operation.action, next_start, operation.force_restart)
 
 
 def change_concerns(resource: str, before: Cib, after: Cib) -> bool:
-    """Whether a change of the configuration, overrides included, may be the reason why a resource is to be stopped.
+    """Return whether a change of the configuration, overrides included, may be why a resource is to be stopped.
 
-    Not where it is only about what no constraint ties it to, or the definition of something that it does not need.
+    Two kinds of change do not count: a constraint on resources that are not tied to this one, and a new definition of
+    a resource that this one does not need.
     """
     needed = needed_by(after, resource)
-    unrelated = {part.id for cib in (before, after) for top in cib.resources for part in tree(top)}
+    if resource not in needed:  # it has left the file
+        return True
+    if any(top not in before.resources for top in after.resources if top.id in needed):
+        return True
+    unrelated: set[str] = set()
+    for top in (*before.resources, *after.resources):
+        unrelated.update(part.id for part in tree(top))
     unrelated -= bound_to(before, [resource]) | bound_to(after, [resource])
-    added = (each for each in after.constraints if each not in before.constraints)
-    removed = (each for each in before.constraints if each not in after.constraints)
-    return (
-        resource not in needed  # it has left the file
-        or any(top not in before.resources for top in after.resources if top.id in needed)
-        or not all(unrelated.issuperset(_named(each)) for each in (*added, *removed))
-        or replace(after, resources=before.resources, constraints=before.constraints) != before
-    )
+    added = [each for each in after.constraints if each not in before.constraints]
+    removed = [each for each in before.constraints if each not in after.constraints]
+    for constraint in (*added, *removed):
+        if not unrelated.issuperset(_list_named_resources(constraint)):
+            return True
+    # Any other change, such as one of the nodes or the options, may concern every resource.
+    return replace(after, resources=before.resources, constraints=before.constraints) != before
 
 
-def _named(constraint: object) -> tuple[str, ...]:
-    """The resources that it is about; an empty name stands for those of a pattern, of sets, or of a ticket."""
+def _list_named_resources(constraint: object) -> tuple[str, ...]:
+    """Return the resources that a constraint names. "" stands for those of a pattern, a resource set or a ticket."""
     match constraint:
         case Location():
             return (constraint.rsc,)
@@ -71,7 +87,11 @@ def _named(constraint: object) -> tuple[str, ...]:
 
 
 def _is_reload(start: GraphAction, again: GraphAction, names: str | None) -> bool:
-    """The scheduler has what is being started restarted for any new parameter; once it runs, a reload may do."""
+    """Return whether the two starts differ only in parameters that a reload can apply.
+
+    The scheduler restarts a starting instance for any new parameter, but once the instance runs, a reload may do.
+    names: the parameters that need a restart, from the agent's metadata.
+    """
     if names is None or start.params == again.params:
         return False
     return restart_digest(start.params, names) == restart_digest(again.params, names)

@@ -1,8 +1,8 @@
-"""Look first, then decide: of a transition that probes, what waits for the answers is decided anew once they are there.
+"""Drop the actions that wait for a probe. The next plan has its answer.
 
-Pacemaker plans a start behind each probe and drops the plan when the probe finds the resource running, as after every
-`cleanup`. Here a planned start has effects before it begins (a standby on another node gives way, people read of a
-restart), so that such a plan is not made. Pure: transition in, transition out.
+Pacemaker plans a start behind each probe, and drops the plan when the probe finds the resource running, as after every
+`cleanup`. In hamgr a planned start has effects before it begins: a parked pod on another node gives way, and people
+read of a restart. So hamgr does not make such a plan. These functions are pure.
 """
 
 from collections.abc import Collection
@@ -14,20 +14,29 @@ from hamgr.resources.planner.actions import is_probe, remove_actions
 
 
 def defer_until_probed(transition: Transition, in_doubt: Collection[str] = ()) -> Transition:
-    """The transition without what has to wait for its probes; the same object where nothing real does.
+    """Return the transition without the actions that wait for its probes.
 
-    A transition in which a fence waits for a probe is left as it is: no fence is put off.
+    It returns the same object if only pseudo actions wait, or if a fence does: a fence is never deferred.
 
-    in_doubt: the resources, by their configured ids, that are bound to one which may well run and has yet to be found.
-    The scheduler takes that one for stopped, and would stop these for it.
+    in_doubt: the configured ids of the resources that are tied to one which may run, but has not been probed yet. The
+    scheduler takes that one for stopped, and would therefore stop these.
     """
     probes = {action.id for action in transition.actions if is_probe(action)}
-    bound = [action for action in transition.actions if action.kind == "rsc" and base_of(action.resource) in in_doubt]
-    ends = [action for action in bound if action.task in ("stop", "demote")] if any(map(is_probe, bound)) else []
-    rash = {action.id for action in ends if probes.isdisjoint(with_what_waits(transition.edges, [action.id]))}
-    behind = with_what_waits(transition.edges, probes | rash) - probes
-    put_off = [action for action in transition.actions if action.id in behind]
-    real = [action for action in put_off if action.kind != "pseudo"]
-    if not real or any(action.task == "stonith" for action in real):
+    premature = _find_premature_stops(transition, probes, in_doubt)
+    waiting = with_what_waits(transition.edges, probes | premature) - probes
+    tasks = {action.task for action in transition.actions if action.id in waiting and action.kind != "pseudo"}
+    if not tasks or "stonith" in tasks:
         return transition
-    return remove_actions(transition, behind)
+    return remove_actions(transition, waiting)
+
+
+def _find_premature_stops(transition: Transition, probes: set[int], in_doubt: Collection[str]) -> set[int]:
+    """Return the stops and demotions that a probe may show to be needless, except those that a probe waits for."""
+    actions = [action for action in transition.actions if action.kind == "rsc" and base_of(action.resource) in in_doubt]
+    if not any(map(is_probe, actions)):
+        return set()
+    premature = set()
+    for action in actions:
+        if action.task in ("stop", "demote") and probes.isdisjoint(with_what_waits(transition.edges, [action.id])):
+            premature.add(action.id)
+    return premature

@@ -9,6 +9,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.transition import GraphAction
 from hamgr.cluster.ties import list_mandatory_orders
+from hamgr.resources.planner.actions import list_resource_actions
 from hamgr.resources.planner.draft import Draft
 
 
@@ -16,12 +17,17 @@ def find_unready_starts(draft: Draft) -> Iterator[tuple[GraphAction, str]]:
     """Yield each such start, with a prerequisite that is neither active nor about to start."""
     states = draft.plan.records.member_states
     pending = history.find_pending_starts(states)
-    starts = [action for action in draft.plan.runnable.actions if (action.kind, action.task) == ("rsc", "start")]
-    if not (resumed := [start for start in starts if (start.entry, start.node) in pending]):
+    starts = list_resource_actions(draft.plan.runnable, "start")
+    resumed = [start for start in starts if (start.entry, start.node) in pending]
+    if not resumed:
         return
-    available = {base_of(entry.id) for state in states for entry in state.resources if history.is_active(entry)}
-    available |= {base_of(start.resource) for start in starts}
+    available = {base_of(start.resource) for start in starts}
+    for state in states:
+        available.update(base_of(entry.id) for entry in state.resources if history.is_active(entry))
     for order, firsts, thens in list_mandatory_orders(draft.configured.cib):
         missing = [name for name in firsts if name not in available]
-        if missing and order.first_action in ("start", "promote") and order.then_action == "start":
-            yield from ((start, missing[0]) for start in resumed if base_of(start.resource) == thens[0])
+        if not missing or order.first_action not in ("start", "promote") or order.then_action != "start":
+            continue
+        for start in resumed:
+            if base_of(start.resource) == thens[0]:
+                yield start, missing[0]

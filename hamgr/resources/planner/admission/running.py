@@ -1,8 +1,8 @@
-"""What may be begun beside operations, and fences, that are under way and that this transition did not begin.
+"""Decide which actions may begin beside the operations and fences that earlier transitions have begun.
 
-Pacemaker asks its scheduler anew only once all that was begun has ended: a database that takes minutes to start, or to
-stop, holds up the failover of all the others. Here the scheduler is asked at once, and left out of its answer is what
-has to do with what is under way. When that ends, the scheduler is asked again. Pure: transition in, transition out.
+Pacemaker plans again only after all running operations have ended, so a database that takes minutes to start or stop
+holds up the failover of all others. hamgr plans at once, and drops the actions that conflict with a running operation.
+When that operation ends, it plans again. These functions are pure.
 """
 
 from collections.abc import Collection, Iterable
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import NodeState
+from hamgr.cib.model import NodeState, ResourceHistory
 from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.footprint import Disks, holdings_of
 from hamgr.cluster.graph import with_what_waits
@@ -23,14 +23,15 @@ _ADDS = ("start", "monitor")  # tasks that take nothing away from others
 
 @dataclass(frozen=True, slots=True)
 class Busy:
-    """What is under way.
+    """What the running operations and fences occupy.
 
-    instances: being started or probed, as they are on record. Of those the scheduler knows what will be, so that only
-    they themselves, and what waits for them, have to be left alone; so too the rest of a removed group. resources:
-    primitives, by their configured ids, that need something that is being stopped, promoted, demoted, moved or fenced,
-    or are needed by it. disks: that such instances use. nodes: being fenced though the scheduler would not have them
-    fenced. serving: primitives that only an optional order ties to those resources, and with which all is well: they
-    are not stopped or demoted meanwhile.
+    instances: those that are being started or probed, by their recorded ids. The scheduler knows their next state, so
+        only their own actions wait, and the actions after those. Also the other members of a removed group.
+    resources: the configured ids of the primitives that need, or are needed by, an instance that is being stopped,
+        promoted, demoted, moved or fenced.
+    disks: the disks that such an instance uses.
+    nodes: those that are being fenced, although the scheduler would not fence them.
+    serving: healthy primitives that only an optional order ties to `resources`. Their stops and demotions wait.
     """
 
     instances: frozenset[str] = frozenset()
@@ -40,7 +41,7 @@ class Busy:
     serving: frozenset[str] = frozenset()
 
     def concerns(self, action: GraphAction) -> bool:
-        """Whether an action has to wait until something of this has ended. A fence waits for nothing."""
+        """Return whether the action must wait for a running operation or fence. A fence never waits."""
         if action.kind != "rsc":
             return False
         resource = base_of(action.resource)
@@ -56,60 +57,103 @@ class Busy:
 def find_busy(
     operations: Iterable[GraphAction], fenced: Collection[str], states: Collection[NodeState], configured: Configured
 ) -> Busy:
-    """What is under way.
+    """Return what these operations and fences occupy.
 
-    operations: that earlier transitions have begun. fenced: nodes as in `Busy.nodes`. states: what is on record.
+    operations: those that earlier transitions have begun. fenced: see `Busy.nodes`. states: the recorded node states.
     """
-    flying = tuple(operations)
-    if not flying and not fenced:
+    adding = set()
+    taking = set()
+    for action in operations:
+        if action.task in _ADDS:
+            adding.add(action.entry)
+        else:
+            taking.add((action.entry, action.node))
+    if not adding and not taking and not fenced:
         return Busy()
-    adding = frozenset(action.entry for action in flying if action.task in _ADDS)
-    taking = {(action.entry, action.node) for action in flying if action.task not in _ADDS}
-    entries = [
-        entry
-        for state in states
-        for entry in state.resources
-        if (entry.id, state.name) in taking or (state.name in fenced and history.is_active(entry))
-    ]
-    started = [entry.started for entry in entries if entry.started is not None]
-    concerned = {base_of(entry.id) for entry in entries} | {base_of(name) for name, _ in taking}
-    concerned |= {base_of(each.group) for each in started if each.group}
-    ordered = in_line_with(configured.cib, concerned, optional=True) if concerned else set()
-    concerned |= in_line_with(configured.cib, concerned) if concerned else set()
-    serving = ordered - concerned
-    serving -= in_line_with(configured.cib, find_failed(states)) if serving else set()
-    # The scheduler knows no constraints of what is configured no more, so that here all of its group's count.
-    orphans = (entry.started for entry in entries if entry.id not in configured.primitives)
-    former = {base_of(each.group) for each in orphans if each is not None and each.group}
-    concerned |= bound_to(configured.cib, former) if former else set()
-    disks = frozenset(disk for each in started for disk in holdings_of(each).exclusive)
-    groups = {each.started.group for each in entries if each.started and each.id not in configured.primitives} - {""}
-    removed = (entry for state in states for entry in state.resources if entry.id not in configured.primitives)
-    companions = {entry.id for entry in removed if entry.started is not None and entry.started.group in groups}
-    return Busy(adding | companions, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
+
+    entries = []
+    for state in states:
+        for entry in state.resources:
+            if (entry.id, state.name) in taking or (state.name in fenced and history.is_active(entry)):
+                entries.append(entry)
+
+    concerned = {base_of(name) for name, _ in taking}
+    disks: Disks = frozenset()
+    removed_groups = set()  # the former groups of the entries that are no longer configured
+    for entry in entries:
+        concerned.add(base_of(entry.id))
+        if entry.started is None:
+            continue
+        disks |= holdings_of(entry.started).exclusive
+        if entry.started.group:
+            concerned.add(base_of(entry.started.group))
+            if entry.id not in configured.primitives:
+                removed_groups.add(entry.started.group)
+
+    resources, serving = _follow_constraints(concerned, states, configured)
+    if removed_groups:
+        # The scheduler knows no constraints of a removed resource, so all constraints of its former group count.
+        resources |= bound_to(configured.cib, set(map(base_of, removed_groups)))
+        adding |= _find_removed_members(removed_groups, states, configured)
+    return Busy(frozenset(adding), frozenset(resources), disks, frozenset(fenced), frozenset(serving))
+
+
+def _follow_constraints(
+    concerned: set[str], states: Collection[NodeState], configured: Configured
+) -> tuple[set[str], set[str]]:
+    """Return `Busy.resources` and `Busy.serving` for operations on these primitives."""
+    if not concerned:
+        return set(), set()
+    resources = concerned | in_line_with(configured.cib, concerned)
+    serving = in_line_with(configured.cib, concerned, optional=True) - resources
+    if serving:
+        serving -= in_line_with(configured.cib, find_failed(states))
+    return resources, serving
+
+
+def _find_removed_members(groups: Collection[str], states: Iterable[NodeState], configured: Configured) -> set[str]:
+    """Return the instances that were started in one of these groups, and are no longer configured."""
+    members = set()
+    for state in states:
+        for entry in state.resources:
+            if entry.id not in configured.primitives and entry.started is not None and entry.started.group in groups:
+                members.add(entry.id)
+    return members
 
 
 def find_failed(states: Iterable[NodeState]) -> set[str]:
-    """What has failed, or is on a node that is gone, by configured ids."""
-    return {
-        base_of(entry.id)
-        for state in states
-        for entry in state.resources
-        if history.awaits_stop(state, entry.id) or (history.is_active(entry) and not state.in_ccm)
-    }
+    """Return the configured ids of the resources that have failed, or are active on a node that is gone."""
+    failed = set()
+    for state in states:
+        for entry in state.resources:
+            if history.awaits_stop(state, entry.id) or (history.is_active(entry) and not state.in_ccm):
+                failed.add(base_of(entry.id))
+    return failed
 
 
 def find_tied_to_unprobed(states: Iterable[NodeState], configured: Configured, disks: Collection[str] = ()) -> set[str]:
-    """What belongs with an instance that ran until its history was dropped, by configured ids. disks: those that are
-    about to be probed. One that is known to be nowhere is in use if its group runs: it was renamed, or added."""
-    entries = [entry for state in states for entry in state.resources]
+    """Return the configured ids of the resources that are tied to an instance which ran until its history was dropped.
+
+    disks: those that are about to be probed. A disk that is recorded on no node counts as such an instance if its
+    group runs, because then it was renamed or added.
+    """
+    entries: list[ResourceHistory] = []
+    for state in states:
+        entries += state.resources
     unprobed = {base_of(entry.id) for entry in entries if history.is_unprobed(entry)}
-    active = {entry.id for entry in entries if history.is_active(entry)} if disks else set()
-    unprobed |= {base_of(disk) for disk in disks if disk not in active and active & set(configured.companions(disk))}
-    return bound_to(configured.cib, unprobed) if unprobed else set()
+    if disks:
+        active = {entry.id for entry in entries if history.is_active(entry)}
+        for disk in disks:
+            if disk not in active and not active.isdisjoint(configured.companions(disk)):
+                unprobed.add(base_of(disk))
+    if not unprobed:
+        return set()
+    return bound_to(configured.cib, unprobed)
 
 
 def defer_conflicts(transition: Transition, busy: Busy) -> Transition:
-    """The transition without what has to wait for something that is under way; the same object where nothing has to."""
-    concerned = {action.id for action in transition.actions if busy.concerns(action)}
-    return remove_actions(transition, with_what_waits(transition.edges, concerned)) if concerned else transition
+    """Return the transition without the actions that must wait for `busy`, or the same object if none must."""
+    conflicts = {action.id for action in transition.actions if busy.concerns(action)}
+    if not conflicts:
+        return transition
+    return remove_actions(transition, with_what_waits(transition.edges, conflicts))

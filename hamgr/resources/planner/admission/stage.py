@@ -1,12 +1,12 @@
 """The admission stage: each rule narrows `Plan.runnable`, and records why the actions that it removes wait."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from hamgr.api.status import some_of
-from hamgr.cib.transition import Transition
+from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.footprint import holds_disk
-from hamgr.resources.planner.actions import describe_action, is_probe
+from hamgr.resources.planner.actions import describe_action, find_fenced_nodes, is_probe, list_actions
 from hamgr.resources.planner.admission.busy_replicas import pass_busy_replica, start_monitors_early
 from hamgr.resources.planner.admission.cancellation import find_cancelled_starts
 from hamgr.resources.planner.admission.held_monitors import find_missing_monitors
@@ -27,14 +27,20 @@ _PROMOTION_FIRST = "promotion-first"
 
 
 def narrow(plan: Plan, runnable: Transition, code: str, reason: str) -> bool:
-    """Take a smaller set of runnable actions, and give the others this reason. Return whether any was removed."""
+    """Replace `plan.runnable` with a part of it, and record why the other actions wait. Return whether any does."""
     if runnable is plan.runnable:
         return False
     kept = {action.id for action in runnable.actions}
-    waits = {a.id: Wait(code, a.resource, a.task, a.node, reason) for a in plan.runnable.actions if a.id not in kept}
+    removed = [action for action in plan.runnable.actions if action.id not in kept]
+    for action in removed:
+        plan.waiting[action.id] = Wait(code, action.resource, action.task, action.node, reason)
     plan.runnable = runnable
-    plan.waiting |= waits
-    return bool(waits)
+    return bool(removed)
+
+
+def _defer_actions(plan: Plan, actions: Iterable[GraphAction], code: str, reason: str) -> None:
+    """Make these actions wait, and all that are ordered after them."""
+    narrow(plan, defer_starts(plan.runnable, actions), code, reason)
 
 
 def wait_for_busy_replicas(draft: Draft) -> None:
@@ -46,19 +52,21 @@ def wait_for_busy_replicas(draft: Draft) -> None:
 
 
 def wait_for_initializations(draft: Draft) -> None:
+    """Defer the stop of an instance that is still starting, until its agent finds no unfinished work."""
     plan = draft.plan
     for stop in list(find_stops_to_check(draft)):
         plan.checks += (stop,)
-        if work := draft.activity.start_checks.get(identify_check(stop), "its unfinished start is checked first"):
-            narrow(plan, defer_starts(plan.runnable, [stop]), "start-unfinished", work)
+        obstacle = draft.activity.start_checks.get(identify_check(stop), "its unfinished start is checked first")
+        if obstacle:
+            _defer_actions(plan, [stop], "start-unfinished", obstacle)
 
 
 def cancel_superseded_starts(draft: Draft) -> None:
-    plan, running = draft.plan, draft.activity.running
+    plan = draft.plan
+    running = draft.activity.running
     if running:
-        plan.cancelled = tuple(
-            find_cancelled_starts(plan.runnable, running, draft.configured.cib, plan.records.member_states)
-        )
+        starts = find_cancelled_starts(plan.runnable, running, draft.configured.cib, plan.records.member_states)
+        plan.cancelled = tuple(starts)
 
 
 def wait_for_probes(draft: Draft) -> None:
@@ -68,21 +76,26 @@ def wait_for_probes(draft: Draft) -> None:
     reachable = (state for state in plan.records.member_states if plan.records.is_up(state.name))
     runnable = defer_until_probed(plan.runnable, find_tied_to_unprobed(reachable, draft.configured, disks))
     if narrow(plan, runnable, "probe-first", "probes must first show where it runs"):
-        plan.replan, plan.awaits_probes = "the probes have finished", True
+        plan.replan = "the probes have finished"
+        plan.awaits_probes = True
 
 
 def wait_for_promotions(draft: Draft) -> None:
-    plan, reason = draft.plan, "the promotion runs before other actions"
-    if not plan.awaits_probes and narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
+    plan = draft.plan
+    if plan.awaits_probes:
+        return
+    reason = "the promotion runs before other actions"
+    if narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
         plan.replan = reason
 
 
 def wait_for_running_actions(draft: Draft) -> None:
-    """Also wait for fences that the plan does not contain: those of pods, and of nodes that are up."""
-    plan, activity = draft.plan, draft.activity
+    """Defer what conflicts with a running action, or with a fence outside the plan: of a pod, or of a live node."""
+    plan = draft.plan
+    activity = draft.activity
     awaited = [each for each in activity.running_actions if each not in (*draft.busy_replicas, *plan.cancelled)]
     fenced = activity.pod_fences.union(filter(plan.records.is_up, activity.node_fences))
-    fenced -= {action.node for action in plan.transition.actions if action.task == "stonith"}
+    fenced -= find_fenced_nodes(plan.transition)
     busy = find_busy(awaited, fenced, plan.records.member_states, draft.configured)
     causes = [f"a fence on {node}" for node in sorted(fenced)]
     causes += (describe_action(action, draft.names) for action in awaited)
@@ -91,55 +104,67 @@ def wait_for_running_actions(draft: Draft) -> None:
 
 def wait_for_prerequisites(draft: Draft) -> None:
     for start, missing in list(find_unready_starts(draft)):
-        narrow(draft.plan, defer_starts(draft.plan.runnable, [start]), "order-unmet", f"{missing} must start first")
+        _defer_actions(draft.plan, [start], "order-unmet", f"{missing} must start first")
 
 
 def wait_for_start_checks(draft: Draft) -> None:
-    plan, results = draft.plan, draft.activity.start_checks
+    """Defer each start that replaces a serving instance, until its agent's check has passed."""
+    plan = draft.plan
     starts = tuple(find_starts_to_check(draft))
     plan.checks += starts
+    unchecked = []
     for start in starts:
-        if obstacle := results.get(identify_check(start)):
-            narrow(plan, defer_starts(plan.runnable, [start]), "start-impossible", obstacle)
-    if unchecked := [start for start in starts if identify_check(start) not in results]:
-        narrow(plan, defer_starts(plan.runnable, unchecked), "start-unchecked", "the start is checked first")
+        obstacle = draft.activity.start_checks.get(identify_check(start))
+        if obstacle is None:
+            unchecked.append(start)
+        elif obstacle:
+            _defer_actions(plan, [start], "start-impossible", obstacle)
+    if unchecked:
+        _defer_actions(plan, unchecked, "start-unchecked", "the start is checked first")
 
 
 def wait_for_switchover_checks(draft: Draft) -> None:
+    """Defer the promotion of each voluntary switchover, until its agent's check has passed."""
     plan = draft.plan
     for demotion, promotion in list(find_switchovers_to_check(draft)):
         plan.checks += (demotion,)
         obstacle = draft.activity.start_checks.get(identify_check(demotion))
         if obstacle is None:
-            narrow(
-                plan, defer_starts(plan.runnable, [promotion]), "switchover-unchecked", "the servers are checked first"
-            )
+            _defer_actions(plan, [promotion], "switchover-unchecked", "the servers are checked first")
         elif obstacle:
-            narrow(plan, defer_starts(plan.runnable, [promotion]), "switchover-impossible", obstacle)
+            _defer_actions(plan, [promotion], "switchover-impossible", obstacle)
 
 
 def wait_for_restart_checks(draft: Draft) -> None:
-    """A primary hands over for its restart only once that start has been checked."""
-    plan, results = draft.plan, draft.activity.start_checks
+    """Defer the switchover before a primary's restart, until the primary's next start has been checked."""
+    plan = draft.plan
+    results = draft.activity.start_checks
     unchecked = {start.resource for start in plan.starts_after_switchover if identify_check(start) not in results}
-    for demotion, promotion in list(find_voluntary_switchovers(draft)) if unchecked else ():
+    if not unchecked:
+        return
+    for demotion, promotion in list(find_voluntary_switchovers(draft)):
         if not unchecked.isdisjoint(draft.configured.companions(demotion.resource)):
-            reason = "the primary's next start is checked first"
-            narrow(plan, defer_starts(plan.runnable, [promotion]), "start-unchecked", reason)
+            _defer_actions(plan, [promotion], "start-unchecked", "the primary's next start is checked first")
 
 
 def promote_groups_whole(draft: Draft) -> None:
-    """A member without roles follows its group. Its promotion alone would be undone and planned again, in a loop."""
+    """Defer the promotion of a member without roles, such as a disk, while that of its group's database waits.
+
+    Such a member only follows its group. Promoted alone, it would be demoted and promoted again, in a loop.
+    """
     plan = draft.plan
-    waiting = (wait.resource for wait in plan.waiting.values() if wait.task == "promote")
-    members = {member for name in filter(draft.has_roles, waiting) for member in draft.configured.companions(name)}
+    members: set[str] = set()
+    for wait in plan.waiting.values():
+        if wait.task == "promote" and draft.has_roles(wait.resource):
+            members.update(draft.configured.companions(wait.resource))
     followers = {name for name in members if not draft.has_roles(name)}
-    if early := [a for a in plan.runnable.actions if a.task == "promote" and a.resource in followers]:
-        narrow(plan, defer_starts(plan.runnable, early), "group-waits", "the promotion of its group waits")
+    too_early = [action for action in list_actions(plan.runnable, "promote") if action.resource in followers]
+    if too_early:
+        _defer_actions(plan, too_early, "group-waits", "the promotion of its group waits")
 
 
 def keep_serving(draft: Draft) -> None:
-    """A voluntary stop waits whenever the start that is to follow it must wait."""
+    """Defer each voluntary stop whose following start must wait."""
     plan = draft.plan
     soon = {action for action, wait in plan.waiting.items() if wait.code == _PROMOTION_FIRST}
     runnable = defer_voluntary_stops(plan.transition, plan.runnable, soon, plan.records.is_sound)
@@ -147,10 +172,13 @@ def keep_serving(draft: Draft) -> None:
 
 
 def keep_monitoring(draft: Draft) -> None:
-    """The only rule that adds actions: what keeps serving after a failed check needs its monitors."""
+    """Add monitors for the instances that keep serving after a failed check. No other rule adds actions."""
     plan = draft.plan
-    is_held = any(draft.activity.start_checks.get(identify_check(action)) for action in plan.checks)
-    if is_held and (monitors := find_missing_monitors(draft)):
+    has_failed_check = any(draft.activity.start_checks.get(identify_check(action)) for action in plan.checks)
+    if not has_failed_check:
+        return
+    monitors = find_missing_monitors(draft)
+    if monitors:
         plan.transition = replace(plan.transition, actions=(*plan.transition.actions, *monitors))
         plan.runnable = replace(plan.runnable, actions=(*plan.runnable.actions, *monitors))
 
@@ -178,6 +206,9 @@ RULES: tuple[Callable[[Draft], None], ...] = (
 
 
 def admit_actions(draft: Draft) -> None:
+    """Set `Plan.runnable` to the actions that may run now."""
     draft.plan.runnable = draft.plan.transition
-    for rule in RULES if draft.plan.transition.actions else ():
+    if not draft.plan.transition.actions:
+        return
+    for rule in RULES:
         rule(draft)

@@ -21,9 +21,12 @@ def find_switchovers_to_check(draft: Draft) -> Iterator[tuple[GraphAction, Graph
 def find_voluntary_switchovers(draft: Draft) -> Iterator[tuple[GraphAction, GraphAction]]:
     """Yield each demotion that nobody has requested or forced and that can still wait, with its promotion."""
     requested = {request.resource for request in draft.plan.records.overrides.orders if request.name == "switchover"}
-    for name in (each for each in draft.find_sets("demote") if each not in requested):
+    for name in draft.find_sets("demote"):
+        if name in requested:
+            continue
         own = {a.task: a for a in draft.plan.runnable.actions if a.kind == "rsc" and base_of(a.resource) == name}
-        demotion, promotion = own.get("demote"), own.get("promote")
+        demotion = own.get("demote")
+        promotion = own.get("promote")
         if not (demotion and promotion) or demotion.resource in draft.activity.forced:
             continue
         replicas = {(peer.instance, peer.node) for peer in draft.get_peers(name) if peer.role == UNPROMOTED}
@@ -33,8 +36,10 @@ def find_voluntary_switchovers(draft: Draft) -> Iterator[tuple[GraphAction, Grap
 
 def _can_wait(draft: Draft, demotion: GraphAction, promotion: GraphAction) -> bool:
     """Return whether the primary and its clients' Service still serve, and no recovery needs the switchover."""
-    whole = draft.plan.transition
-    kept = find_unavoidable(draft, [promotion])
-    deferred = [action for action in whole.actions if action.kind == "rsc" and action.id not in kept]
+    unavoidable = find_unavoidable(draft, [promotion])
+    if demotion.id in unavoidable:
+        return False
+    deferred = [each for each in draft.plan.transition.actions if each.kind == "rsc" and each.id not in unavoidable]
     serving = {action.resource for action in deferred if action.task == "stop"}
-    return demotion.id not in kept and all(action.resource in serving for action in deferred if action.task == "start")
+    # A deferred start without a deferred stop belongs to a resource that is down.
+    return all(action.resource in serving for action in deferred if action.task == "start")

@@ -1,7 +1,9 @@
-"""What serves is not stopped, nor a master demoted, while what is to follow that has been put off.
+"""Defer a stop or a demotion while the start or promotion that should follow it is deferred.
 
-A start or a promotion may have to wait for a probe, or for an operation of an earlier transition. What comes before it
-could begin at once, and the clients would wait for as long. Pure: transition in, transition out.
+A start or a promotion may have to wait for a probe, or for an operation of an earlier transition. If the stop before
+it began at once, the clients would wait just as long. These functions are pure.
+
+A "pause" is the stop or demotion of a healthy instance, whose service the same transition brings back.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Set
@@ -11,78 +13,96 @@ from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.graph import with_what_precedes, with_what_waits
 from hamgr.resources.planner.actions import ASIDES, is_probe, remove_actions
 
-_Service = tuple[str, str]  # a resource that is started, or a primitive that has a promoted instance
+_Service = tuple[str, str]  # ("start", instance) or ("promote", primitive)
 _UNDONE_BY = {"stop": "start", "demote": "promote"}
 _ROLES = ("promote", "demote")
 
 
 def defer_voluntary_stops(
-    whole: Transition, walked: Transition, soon: Set[int], is_sound: Callable[[GraphAction], bool]
+    whole: Transition, runnable: Transition, soon: Set[int], is_sound: Callable[[GraphAction], bool]
 ) -> Transition:
-    """`walked` without what would only keep clients waiting; the same object where there is none.
+    """Return `runnable` without the pauses that would only keep clients waiting, or the same object if it has none.
 
-    whole: the scheduler's transition. walked: what is left of it to be done now. soon: the actions that only wait for
-    that. is_sound: of a stop or a demotion, whether its instance has not failed.
+    whole: the scheduler's transition. runnable: the part of it that may run now.
+    soon: the deferred actions that wait only for `runnable` to end.
+    is_sound: whether the instance of a stop or a demotion has not failed.
     """
-    left = {action.id for action in walked.actions}
-    if all(action.id in left or action.id in soon for action in whole.actions):
-        return walked
-    pauses = _pauses(whole, is_sound)
-    optional = (pauses.keys() & left) - _needed(whole, walked, pauses)
-    while True:
-        coming = _brought_up(action for action in whole.actions if action.id in left or action.id in soon)
-        early = [each for each in optional & left if pauses[each] not in coming]
-        if not early:
+    runnable_ids = {action.id for action in runnable.actions}
+    if all(action.id in runnable_ids or action.id in soon for action in whole.actions):
+        return runnable
+    pauses = _find_pauses(whole, is_sound)
+    optional = (pauses.keys() & runnable_ids) - _find_urgent(whole, runnable, pauses)
+    remaining = set(runnable_ids)
+    while True:  # a deferred pause may defer further starts, and so further pauses
+        coming = _find_started_services(each for each in whole.actions if each.id in remaining or each.id in soon)
+        too_early = [pause for pause in optional & remaining if pauses[pause] not in coming]
+        if not too_early:
             break
-        left -= with_what_waits(walked.edges, early)
-    gone = ({action.id for action in walked.actions} - left) | _in_vain(whole, left)
-    return remove_actions(walked, gone) if gone else walked
+        remaining -= with_what_waits(runnable.edges, too_early)
+    deferred = (runnable_ids - remaining) | _find_needless_preparations(whole, remaining)
+    if not deferred:
+        return runnable
+    return remove_actions(runnable, deferred)
 
 
-def _pauses(whole: Transition, is_sound: Callable[[GraphAction], bool]) -> dict[int, _Service]:
-    """The stops and demotions of what has not failed and is to come back, with what they take away."""
-    planned = _brought_up(whole.actions)
-    found = {}
-    for action in (each for each in whole.actions if _is_real(each) and each.task in _UNDONE_BY):
-        # The promotion of a master that is to be restarted is not planned before it runs again.
-        back = [each for each in (_service(action), ("start", action.resource)) if each in planned]
-        if back and is_sound(action):
-            found[action.id] = back[0]
-    return found
+def _find_pauses(whole: Transition, is_sound: Callable[[GraphAction], bool]) -> dict[int, _Service]:
+    """Return the service that each pause interrupts, by the id of the stop or demotion."""
+    planned = _find_started_services(whole.actions)
+    pauses = {}
+    for action in whole.actions:
+        if not _is_real(action) or action.task not in _UNDONE_BY:
+            continue
+        service = _identify_service(action)
+        if service not in planned:
+            # A primary that is restarted gets no promotion before it runs again, so its start counts instead.
+            service = ("start", action.resource)
+        if service in planned and is_sound(action):
+            pauses[action.id] = service
+    return pauses
 
 
-def _needed(whole: Transition, walked: Transition, pauses: Mapping[int, _Service]) -> set[int]:
-    """What a fence, a probe, a recovery or a stop for good waits for. A master that hands over may stop no sooner."""
+def _find_urgent(whole: Transition, runnable: Transition, pauses: Mapping[int, _Service]) -> set[int]:
+    """Return the fences, probes, recoveries and permanent stops, with all actions that they wait for.
+
+    The stop of a primary that hands over its role is not urgent: it may not stop before the switchover.
+    """
     paused = set(pauses.values())
-    masters = {action.resource for action in whole.actions if action.task == "demote" and action.id in pauses}
+    primaries = {action.resource for action in whole.actions if action.task == "demote" and action.id in pauses}
 
     def is_urgent(action: GraphAction) -> bool:
         if action.task in _UNDONE_BY:
-            return action.id not in pauses and action.resource not in masters
-        return is_probe(action) or (action.task not in ASIDES and _service(action) not in paused)
+            return action.id not in pauses and action.resource not in primaries
+        return is_probe(action) or (action.task not in ASIDES and _identify_service(action) not in paused)
 
-    return with_what_precedes(walked.edges, (a.id for a in walked.actions if _is_real(a) and is_urgent(a)))
+    return with_what_precedes(runnable.edges, (a.id for a in runnable.actions if _is_real(a) and is_urgent(a)))
 
 
-def _in_vain(whole: Transition, left: Set[int]) -> set[int]:
-    """Of these actions, those that only prepare what is put off: a notification, the end of a role's monitor."""
-    deeds = {action.id for action in whole.actions if _is_real(action) and action.task not in ASIDES}
-    useless = with_what_precedes(whole.edges, deeds - left) - with_what_precedes(whole.edges, deeds & left)
-    changing = {action.resource for action in whole.actions if action.task in _ROLES and action.id not in left}
-    told = {action.id for action in whole.actions if action.id in useless and action.meta.get("notify_type") == "pre"}
-    ended = {action.id for action in whole.actions if action.task == "cancel" and action.resource in changing}
-    return (told | ended) & left
+def _find_needless_preparations(whole: Transition, remaining: Set[int]) -> set[int]:
+    """Return the remaining actions that only prepare a deferred one: notifications, and cancellations of monitors."""
+    changes = {action.id for action in whole.actions if _is_real(action) and action.task not in ASIDES}
+    before_deferred = with_what_precedes(whole.edges, changes - remaining)
+    only_before_deferred = before_deferred - with_what_precedes(whole.edges, changes & remaining)
+    keeping_role = {action.resource for action in whole.actions if action.task in _ROLES and action.id not in remaining}
+    needless = set()
+    for action in whole.actions:
+        announces_deferred = action.id in only_before_deferred and action.meta.get("notify_type") == "pre"
+        ends_needed_monitor = action.task == "cancel" and action.resource in keeping_role
+        if announces_deferred or ends_needed_monitor:
+            needless.add(action.id)
+    return needless & remaining
 
 
 def _is_real(action: GraphAction) -> bool:
     return action.kind != "pseudo"
 
 
-def _service(action: GraphAction) -> _Service:
-    """What an action takes away or brings."""
+def _identify_service(action: GraphAction) -> _Service:
+    """Return the service that an action ends or begins. The demotion of db:0 gives ("promote", "db")."""
     task = _UNDONE_BY.get(action.task, action.task)
-    return task, base_of(action.resource) if task == "promote" else action.resource
+    if task == "promote":
+        return task, base_of(action.resource)
+    return task, action.resource
 
 
-def _brought_up(actions: Iterable[GraphAction]) -> set[_Service]:
-    return {_service(action) for action in actions if _is_real(action) and action.task in _UNDONE_BY.values()}
+def _find_started_services(actions: Iterable[GraphAction]) -> set[_Service]:
+    return {_identify_service(action) for action in actions if _is_real(action) and action.task in _UNDONE_BY.values()}
