@@ -10,10 +10,13 @@ from hamgr.resources.planner.eligibility.situation import EVERY_NODE, Exclusion,
 
 
 def exclude_waiting(situation: Situation) -> Iterator[Exclusion]:
-    return (Exclusion(instance, EVERY_NODE, why) for instance, why in situation.facts.waits.items())
+    """Exclude every node for an instance whose agent waits for an object in Kubernetes."""
+    for instance, why in situation.facts.waits.items():
+        yield Exclusion(instance, EVERY_NODE, why)
 
 
 def exclude_unlisted_agents(situation: Situation) -> Iterator[Exclusion]:
+    """Exclude the nodes whose executor may not run a resource's local agents, unless a location bans them anyway."""
     locations = (each for each in situation.cib.constraints if isinstance(each, Location) and not each.role)
     banned = {(each.rsc, each.node) for each in locations if each.score == -INFINITY}
     for top, node, missing in _list_local_candidates(situation):
@@ -23,14 +26,19 @@ def exclude_unlisted_agents(situation: Situation) -> Iterator[Exclusion]:
 
 
 def exclude_stopped_executors(situation: Situation) -> Iterator[Exclusion]:
+    """Exclude the nodes whose executor does not work, for each resource with local agents."""
     for top, node, missing in _list_local_candidates(situation):
-        if not missing and (why := situation.nodes[node].executor_problem):
-            yield Exclusion(top, node, why)
+        problem = situation.nodes[node].executor_problem
+        if problem and not missing:
+            yield Exclusion(top, node, problem)
 
 
 def _list_local_candidates(situation: Situation) -> Iterator[tuple[str, str, set[str]]]:
     """Yield each resource that has local agents, with each live node and the agents that this node lacks."""
     live = [state.name for state in situation.cib.node_states if state.in_ccm and state.name in situation.nodes]
     for top, parts in situation.primitives.items():
-        if needed := {name_of(part.agent) for part in parts if is_local(part.agent)}:
-            yield from ((top, node, needed - situation.nodes[node].local_agents) for node in live)
+        needed = {name_of(part.agent) for part in parts if is_local(part.agent)}
+        if not needed:
+            continue
+        for node in live:
+            yield top, node, needed - situation.nodes[node].local_agents

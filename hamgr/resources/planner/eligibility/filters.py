@@ -44,7 +44,12 @@ FILTERS = (
 
 
 def run_filters(situation: Situation) -> tuple[NodeRule, ...]:
-    return tuple(NodeRule(each.code, *exclusion) for each in FILTERS for exclusion in each.exclude(situation))
+    """Return a node rule for each exclusion, in the order of `FILTERS`."""
+    rules = []
+    for node_filter in FILTERS:
+        for exclusion in node_filter.exclude(situation):
+            rules.append(NodeRule(node_filter.code, *exclusion))
+    return tuple(rules)
 
 
 def list_codes(*strengths: Strength) -> tuple[str, ...]:

@@ -6,14 +6,21 @@ from hamgr.resources.planner.eligibility.situation import Exclusion, Situation
 
 
 def exclude_crowded(situation: Situation) -> Iterator[Exclusion]:
-    """This is only a forecast. If it leaves no node, kube-scheduler is asked all the same."""
+    """Exclude the nodes where other pods seem to leave no place for an instance.
+
+    This is only a forecast. If it leaves no node, kube-scheduler is asked anyway.
+    """
     obstacles = situation.facts.obstacles
     for instance, nodes in obstacles.items():
-        yield from (Exclusion(instance, node, why) for node, why in nodes.items())
-    for each in situation.facts.rejections:
-        if each.may_retry and each.node not in obstacles.get(each.instance, ()):
-            yield Exclusion(each.instance, each.node, each.why)
+        for node, why in nodes.items():
+            yield Exclusion(instance, node, why)
+    for rejection in situation.facts.rejections:
+        if rejection.may_retry and rejection.node not in obstacles.get(rejection.instance, ()):
+            yield Exclusion(rejection.instance, rejection.node, rejection.why)
 
 
 def exclude_just_rejected(situation: Situation) -> Iterator[Exclusion]:
-    return (Exclusion(each.instance, each.node, each.why) for each in situation.facts.rejections if not each.may_retry)
+    """Exclude the nodes that have rejected an instance's pod, and may not be tried again yet."""
+    for rejection in situation.facts.rejections:
+        if not rejection.may_retry:
+            yield Exclusion(rejection.instance, rejection.node, rejection.why)

@@ -10,10 +10,13 @@ from hamgr.resources.planner.eligibility.situation import Exclusion, Situation
 
 
 def exclude_absent(situation: Situation) -> Iterator[Exclusion]:
-    """While no Node object at all is known, none counts as missing."""
+    """Exclude the nodes without a Node object. While no Node object at all is known, none counts as missing."""
     absent = [name for name, node in situation.nodes.items() if node.restrictions is None]
-    for name in absent if len(absent) < len(situation.nodes) else ():
-        yield from (Exclusion(top, name, f"node {name} has no Node object in Kubernetes") for top in situation.pods)
+    if len(absent) == len(situation.nodes):
+        return
+    for name in absent:
+        for top in situation.pods:
+            yield Exclusion(top, name, f"node {name} has no Node object in Kubernetes")
 
 
 def exclude_cordoned(situation: Situation) -> Iterator[Exclusion]:
@@ -29,22 +32,31 @@ def exclude_evicting(situation: Situation) -> Iterator[Exclusion]:
 
 
 def _exclude_restricted(situation: Situation, explain: Callable[[Obj, Sequence[Any]], str]) -> Iterator[Exclusion]:
+    """Exclude a node for a resource if `explain(node, tolerations)` gives a reason for one of the resource's pods."""
     restricted = {name: node for name, node in situation.node_objects.items() if node["spec"]}
-    for top, pods in situation.pods.items() if restricted else ():
-        tolerations = [listed_in(pod_spec(pod, situation.workloads), "tolerations") for pod in pods]
+    if not restricted:
+        return
+    for top, pods in situation.pods.items():
+        tolerations_of_pods = [listed_in(pod_spec(pod, situation.workloads), "tolerations") for pod in pods]
         for name, node in restricted.items():
-            reasons = (explain(node, each) for each in tolerations)
-            if why := next(filter(None, reasons), ""):
-                yield Exclusion(top, name, why)
+            for tolerations in tolerations_of_pods:
+                why = explain(node, tolerations)
+                if why:
+                    yield Exclusion(top, name, why)
+                    break
 
 
 def exclude_failed_kubelets(situation: Situation) -> Iterator[Exclusion]:
     for name, node in situation.nodes.items():
         if node.kubelet_failed:
-            yield from (Exclusion(top, name, f"node {name} has no working kubelet") for top in situation.pods)
+            for top in situation.pods:
+                yield Exclusion(top, name, f"node {name} has no working kubelet")
 
 
 def exclude_being_fenced(situation: Situation) -> Iterator[Exclusion]:
-    """Nothing starts on a live node during its fence, so a resource that moved there would be down until it ends."""
-    for name in sorted(filter(situation.snapshot.records.is_up, situation.snapshot.activity.node_fences)):
-        yield from (Exclusion(top, name, f"node {name} is being fenced") for top in situation.primitives)
+    """Exclude a live node during its fence. Nothing starts there, so a resource that moved there would be down."""
+    snapshot = situation.snapshot
+    for name in sorted(snapshot.activity.node_fences):
+        if snapshot.records.is_up(name):
+            for top in situation.primitives:
+                yield Exclusion(top, name, f"node {name} is being fenced")

@@ -23,7 +23,7 @@ class Exclusion(NamedTuple):
 
 
 class Situation:
-    """A snapshot's facts, beside its configuration with the records and without bans."""
+    """The input of every filter: a snapshot, its facts, and its CIB with the recorded states but without bans."""
 
     def __init__(self, snapshot: Snapshot, facts: Facts, cib: Cib) -> None:
         self.snapshot = snapshot
@@ -36,20 +36,30 @@ class Situation:
 
     @cached_property
     def node_objects(self) -> dict[str, Obj]:
-        """The nodes that Kubernetes knows, in its form."""
-        known = ((name, node) for name, node in self.nodes.items() if node.restrictions is not None)
-        return {name: {"metadata": {"name": name, "labels": n.labels}, "spec": n.restrictions} for name, n in known}
+        """A minimal Node object for each node that Kubernetes knows."""
+        objects: dict[str, Obj] = {}
+        for name, node in self.nodes.items():
+            if node.restrictions is not None:
+                objects[name] = {"metadata": {"name": name, "labels": node.labels}, "spec": node.restrictions}
+        return objects
 
     @cached_property
     def primitives(self) -> dict[str, list[Primitive]]:
         """The primitives of each top-level resource."""
-        return {top.id: [part for part in tree(top) if isinstance(part, Primitive)] for top in self.cib.resources}
+        found = {}
+        for top in self.cib.resources:
+            found[top.id] = [part for part in tree(top) if isinstance(part, Primitive)]
+        return found
 
     @cached_property
     def pods(self) -> dict[str, list[Primitive]]:
         """The primitives that run a pod, for each top-level resource that has any."""
-        found = {top: [part for part in parts if holdings_of(part).has_pod] for top, parts in self.primitives.items()}
-        return {top: parts for top, parts in found.items() if parts}
+        found = {}
+        for top, parts in self.primitives.items():
+            with_pod = [part for part in parts if holdings_of(part).has_pod]
+            if with_pod:
+                found[top] = with_pod
+        return found
 
 
 def _split(qualified: str) -> tuple[str, str]:

@@ -1,6 +1,7 @@
 """Filters on node selectors, node affinity and the zones of disks.
 
-A resource may have two templates: the one that last served, and the current one. That of its next start counts.
+A resource may have two templates: the one that last served, and the current one. The filter judges the nodes
+by the template that the next start will use.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -32,11 +33,12 @@ class Choice(NamedTuple):
 
 def exclude_mismatches(situation: Situation) -> Iterator[Exclusion]:
     for name, nodes in TemplateFit(situation).list_excluded().items():
-        yield from (Exclusion(name, node, why) for node, why in nodes.items())
+        for node, why in nodes.items():
+            yield Exclusion(name, node, why)
 
 
 class TemplateFit:
-    """choices: the instances whose two templates fit different nodes."""
+    """Which nodes each instance's templates fit. `choices` has the instances whose two templates fit different ones."""
 
     def __init__(self, situation: Situation) -> None:
         self._situation = situation
@@ -46,7 +48,8 @@ class TemplateFit:
         for primitive in situation.snapshot.configured.primitives.values():
             claims = claims_used(primitive, situation.workloads, situation.snapshot.agents)
             self._current[primitive.id] = self._judge_nodes(pod_spec(primitive, situation.workloads), claims)
-            if choice := self._compare_templates(primitive, claims):
+            choice = self._compare_templates(primitive, claims)
+            if choice:
                 self.choices[primitive.id] = choice
 
     @property
@@ -55,14 +58,28 @@ class TemplateFit:
         return bool(self.choices) or self._spare_running(self._current) != self._current
 
     def list_excluded(self) -> _Excluded:
-        """Go by the template that is due, or by the other one if only that gets a node. What runs may stay."""
-        choices, spare = self.choices, self._spare_running
-        due = self._current | {name: each.served for name, each in choices.items() if not each.tries_current}
-        trials = {name: each.current for name, each in choices.items() if each.tries_current}
-        if choices and (stranded := choices.keys() & self._find_unplaced({**spare(due), **trials})):
-            other = {name: choices[name].served if name in trials else choices[name].current for name in stranded}
-            due |= {name: other[name] for name in stranded - self._find_unplaced(spare(due | other))}
-        return spare(due)
+        """Return the nodes that each instance's next template excludes, except those where the instance runs.
+
+        If that template gets no node and the other one does, the other one counts.
+        """
+        excluded = dict(self._current)
+        if not self.choices:
+            return self._spare_running(excluded)
+        trials = {}
+        fallbacks = {}
+        for name, choice in self.choices.items():
+            if choice.tries_current:
+                trials[name] = choice.current
+                fallbacks[name] = choice.served
+            else:
+                excluded[name] = choice.served
+                fallbacks[name] = choice.current
+        stranded = self.choices.keys() & self._find_unplaced({**self._spare_running(excluded), **trials})
+        if stranded:
+            with_fallbacks = excluded | {name: fallbacks[name] for name in stranded}
+            for name in stranded - self._find_unplaced(self._spare_running(with_fallbacks)):
+                excluded[name] = fallbacks[name]
+        return self._spare_running(excluded)
 
     def find_misfits(self) -> dict[str, str]:
         """Return the instances that would get no node because of their current template, each with the reason."""
@@ -70,37 +87,51 @@ class TemplateFit:
         if not trials:
             return {}
         excluded = self.list_excluded()
-        stranded = trials.keys() & self._find_unplaced({**excluded, **trials}) - self._find_unplaced(excluded)
+        newly_unplaced = self._find_unplaced({**excluded, **trials}) - self._find_unplaced(excluded)
+        stranded = trials.keys() & newly_unplaced
         return {name: min(trials[name].values()) for name in sorted(stranded)}
 
     def _compare_templates(self, primitive: Primitive, claims: Collection[Claim]) -> Choice | None:
-        held, served = holdings_of(primitive), self._situation.facts.served.get(primitive.id)
+        """Return what each template excludes, or None if there is only one to use, or both fit the same nodes."""
+        held = holdings_of(primitive)
+        served = self._situation.facts.served.get(primitive.id)
         if served is None or not held.has_pod or served.source != f"{held.namespace}/{held.workload}":
             return None
         tries_current = served.planned or not (held.workload or served.rejected)
         if tries_current and not set(served.claims) <= set(claims):
             return None  # the agent never goes back to other data
-        old, new = self._judge_nodes(served.spec, served.claims), self._current[primitive.id]
-        old = {node: why if node in new else why + _OF_SERVED for node, why in old.items()}
-        return None if old.keys() == new.keys() else Choice(old, new, tries_current)
+        old = self._judge_nodes(served.spec, served.claims)
+        new = self._current[primitive.id]
+        if old.keys() == new.keys():
+            return None
+        for node in old.keys() - new.keys():
+            old[node] += _OF_SERVED
+        return Choice(old, new, tries_current)
 
     def _judge_nodes(self, spec: Mapping[str, Any], claims: Iterable[Claim]) -> dict[str, str]:
+        """Return the nodes that this pod spec or one of these claims excludes, each with the first reason."""
         volumes = [self._situation.claims[claim].volume for claim in claims if claim in self._situation.claims]
         found = {}
         for name, node in self._situation.node_objects.items():
             reasons = (why_not_for_volume(volume, node) for volume in volumes)
-            if why := why_not_for_pod(spec, node) or next(filter(None, reasons), ""):
+            why = why_not_for_pod(spec, node) or next(filter(None, reasons), "")
+            if why:
                 found[name] = why
         return found
 
     def _spare_running(self, excluded: _Excluded) -> _Excluded:
-        return {
-            name: {node: why for node, why in nodes.items() if name not in self._list_running(node)}
-            for name, nodes in excluded.items()
-        }
+        """Return the exclusions without the nodes where each instance already runs."""
+        spared = {}
+        for name, nodes in excluded.items():
+            spared[name] = {node: why for node, why in nodes.items() if name not in self._list_running(node)}
+        return spared
 
     def _find_unplaced(self, excluded: _Excluded) -> set[str]:
-        cib, pairs = self._situation.cib, ((name, node) for name in excluded for node in excluded[name])
-        bans = (Location(f"trial-{name}-on-{node}", name, node=node, score=-INFINITY) for name, node in pairs)
+        """Return the primitives that the scheduler would give no node under these exclusions."""
+        cib = self._situation.cib
+        bans = []
+        for name, nodes in excluded.items():
+            for node in nodes:
+                bans.append(Location(f"trial-{name}-on-{node}", name, node=node, score=-INFINITY))
         placed = assign_nodes(replace(cib, constraints=(*cib.constraints, *bans)), self._situation.snapshot.now)
         return {leaf.id for top in placed.resources for leaf in top.leaves() if leaf.assigned_to is None}
