@@ -1,9 +1,11 @@
-"""What has to wait for what in a transition beyond what the scheduler says, lest a disk, or a set, has two writers.
+"""Add the edges that keep a disk, or a set, from having two writers after the cluster file has changed.
 
-To the scheduler a resource that was renamed is two: one that is not configured any more and is stopped, and one that is
-started, at the same time. If both use one claim, that would be two writers. And the members of a group that was taken
-out of the file have no order left: a disk's stop would wait, on its own time-out, for the stop of the pod that uses it.
-An instance beyond a lowered clone-max is none of the clone's any more, and no promotion would wait for its demotion.
+The scheduler misses three cases:
+
+- It sees a renamed resource as two, and stops the old one while it starts the new one. Both may use one claim.
+- The members of a removed group have no order left. The disk's stop would spend its own time-out waiting for the stop
+  of the pod that uses the disk.
+- An instance beyond a lowered clone-max no longer belongs to the clone, so no promotion would wait for its demotion.
 """
 
 from collections import defaultdict
@@ -17,53 +19,66 @@ from hamgr.cib.model import NodeState, ResourceHistory
 from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import Configured
-from hamgr.resources.planner.actions import is_probe
+from hamgr.resources.planner.actions import is_probe, list_actions, list_resource_actions
 
 
 def list_disk_edges(
     transition: Transition, states: Iterable[NodeState], configured: Configured
 ) -> tuple[tuple[int, int], ...]:
-    """What waits for what besides: (first action, then action). states: what is on record.
+    """Return the further edges, each as (first action, then action). states: the recorded node states.
 
-    An edge that would close a circle is left out: then the agents' own checks are what is left.
+    An edge that would close a cycle is left out. Then only the agents' own checks protect the disk.
     """
-    cluster_state = {(state.name, entry.id): entry for state in states for entry in state.resources}
-    ids = configured.primitives
-    stops = [(action, entry) for action, entry in _stops(transition, cluster_state) if _has_changed(action, entry, ids)]
-    with_pods = {node for (node, name), entry in cluster_state.items() if stops and name in ids and _has_pod(entry)}
+    entries = {}
+    for state in states:
+        for entry in state.resources:
+            entries[state.name, entry.id] = entry
+    primitives = configured.primitives
+    stops = list(_list_changed_stops(transition, entries, primitives))
+    stops_beside_pods = []
+    if stops:
+        nodes_with_pods = {node for (node, name), entry in entries.items() if name in primitives and _has_pod(entry)}
+        stops_beside_pods = [(stop, entry) for stop, entry in stops if stop.node in nodes_with_pods]
+    wanted = (
+        *_order_stops_before_starts(stops, transition, configured.groups),
+        *_order_stops_before_probes(stops_beside_pods, transition),
+        *_order_stops_within_groups(stops, primitives),
+        *_order_removed_before_promotions(transition, primitives),
+        *_order_stops_before_cleanups(transition),
+    )
     following: dict[int, set[int]] = defaultdict(set)
     for first, then in transition.edges:
         following[first].add(then)
     added = []
-    for first, then in (
-        *_before_starts(stops, transition, configured.groups),
-        *_before_probes((each for each in stops if each[0].node in with_pods), transition),
-        *_within_groups(stops, configured.primitives),
-        *_before_promotions(transition, configured.primitives),
-        *_before_forgetting(transition),
-    ):
+    for first, then in wanted:
         if then not in following[first] and not _leads_to(following, then, first):
             following[first].add(then)
             added.append((first, then))
     return tuple(added)
 
 
-def _stops(
-    transition: Transition, cluster_state: Mapping[tuple[str, str], ResourceHistory]
+def _list_changed_stops(
+    transition: Transition, entries: Mapping[tuple[str, str], ResourceHistory], configured: Container[str]
 ) -> Iterator[tuple[GraphAction, ResourceHistory]]:
-    for action in transition.actions:
-        entry = cluster_state.get((action.node, action.entry))
-        if action.task == "stop" and entry is not None and entry.started is not None:
-            yield action, entry
+    """Yield the stop and the history of each instance that was removed or redefined since its start."""
+    for stop in list_actions(transition, "stop"):
+        entry = entries.get((stop.node, stop.entry))
+        if entry is not None and entry.started is not None and _has_changed(stop, entry, configured):
+            yield stop, entry
 
 
-def _before_forgetting(transition: Transition) -> Iterator[tuple[int, int]]:
-    """A changed definition has failures forgotten. Before the stop, the next transition would not know what that was
-    for: it would reload what has failed, or have it hand its role over."""
-    clears = {(each.history_id, each.node): each.id for each in transition.actions if each.task == "clear_failcount"}
-    for action in transition.actions if clears else ():
-        if (action.kind, action.task) == ("rsc", "stop") and (action.entry, action.node) in clears:
-            yield action.id, clears[action.entry, action.node]
+def _order_stops_before_cleanups(transition: Transition) -> Iterator[tuple[int, int]]:
+    """A changed definition clears an instance's failures. Order its stop before that.
+
+    Otherwise the next transition would not know why the stop was needed. It would reload the failed instance, or have
+    it hand over its role.
+    """
+    cleanups = {(each.history_id, each.node): each.id for each in list_actions(transition, "clear_failcount")}
+    if not cleanups:
+        return
+    for stop in list_resource_actions(transition, "stop"):
+        if (stop.entry, stop.node) in cleanups:
+            yield stop.id, cleanups[stop.entry, stop.node]
 
 
 def _has_changed(action: GraphAction, entry: ResourceHistory, configured: Container[str]) -> bool:
@@ -75,30 +90,30 @@ def _has_pod(entry: ResourceHistory) -> bool:
     return holdings_of(entry.started).has_pod and history.is_active(entry)
 
 
-def _before_promotions(transition: Transition, configured: Container[str]) -> Iterator[tuple[int, int]]:
-    """The demotions of instances that are configured no more; of one whose role nobody knows, its stop."""
-    ends = {
-        (action.resource, action.node): action
-        for task in ("stop", "demote")
-        for action in transition.actions
-        if action.task == task and action.resource not in configured
-    }
-    for action in transition.actions:
-        if action.task == "promote":
-            same = (each for each in ends.values() if base_of(each.resource) == base_of(action.resource))
-            yield from ((each.id, action.id) for each in same)
+def _order_removed_before_promotions(transition: Transition, configured: Container[str]) -> Iterator[tuple[int, int]]:
+    """Demote a removed instance before another one is promoted. If its role is unknown, its stop comes first."""
+    ends = {}
+    for task in ("stop", "demote"):  # a demotion replaces the stop of the same instance
+        for action in list_actions(transition, task):
+            if action.resource not in configured:
+                ends[action.resource, action.node] = action
+    for promotion in list_actions(transition, "promote"):
+        for end in ends.values():
+            if base_of(end.resource) == base_of(promotion.resource):
+                yield end.id, promotion.id
 
 
-def _before_starts(
+def _order_stops_before_starts(
     stops: Iterable[tuple[GraphAction, ResourceHistory]], transition: Transition, groups: Mapping[str, str]
 ) -> Iterator[tuple[int, int]]:
-    """What used a disk is stopped before anything else that uses it is started.
+    """Stop the old user of a disk before another user of that disk starts.
 
-    A pod whose template is elsewhere does not say which disks it uses; that it is of the same group says enough.
+    A pod whose template is in a workload does not name its disks. For it, the same group and agent are enough.
     """
     starts = [(action, holdings_of(action).exclusive) for action in transition.actions if action.task == "start"]
     for stop, entry in stops:
-        if (started := entry.started) is None:
+        started = entry.started
+        if started is None:
             continue
         uses = holdings_of(started).exclusive
         for start, wanted in starts:
@@ -107,24 +122,29 @@ def _before_starts(
                 yield stop.id, start.id
 
 
-def _before_probes(
+def _order_stops_before_probes(
     stops: Iterable[tuple[GraphAction, ResourceHistory]], transition: Transition
 ) -> Iterator[tuple[int, int]]:
-    """A disk that was renamed is looked for when its old name has let go of it. It may have been left to a pod that
-    runs on, which would be restarted for a disk that seems to be stopped."""
+    """Probe a renamed disk only after the stop under its old name.
+
+    That stop may leave the disk to a pod that keeps running. If the disk seemed stopped, that pod would be restarted.
+    """
     probes = [action for action in transition.actions if is_probe(action)]
     for stop, entry in stops:
-        if (started := entry.started) is None or _has_pod(entry):
+        started = entry.started
+        if started is None or _has_pod(entry):
             continue
-        same = (each for each in probes if (each.node, each.agent) == (stop.node, started.agent))
-        yield from ((stop.id, each.id) for each in same if holdings_of(each).disks & holdings_of(started).disks)
+        for probe in probes:
+            is_alike = probe.node == stop.node and probe.agent == started.agent
+            if is_alike and holdings_of(probe).disks & holdings_of(started).disks:
+                yield stop.id, probe.id
 
 
-def _within_groups(
+def _order_stops_within_groups(
     stops: Iterable[tuple[GraphAction, ResourceHistory]], configured: Container[str]
 ) -> Iterator[tuple[int, int]]:
-    """The members of a former group are stopped in the reverse order of their starts."""
-    groups: dict[tuple[str, str], list[tuple[int, int]]] = defaultdict(list)  # members' places, and stops
+    """Stop the members of a removed group in the reverse order of their starts."""
+    groups: dict[tuple[str, str], list[tuple[int, int]]] = defaultdict(list)  # (position in the group, stop)
     for stop, entry in stops:
         if entry.started is not None and entry.started.group and stop.resource not in configured:
             groups[stop.node, entry.started.group].append((entry.started.place, stop.id))
@@ -134,7 +154,9 @@ def _within_groups(
 
 
 def _leads_to(following: Mapping[int, set[int]], start: int, end: int) -> bool:
-    seen, waiting = {start}, [start]
+    """Return whether a path of edges leads from `start` to `end`."""
+    seen = {start}
+    waiting = [start]
     while waiting:
         here = waiting.pop()
         if here == end:

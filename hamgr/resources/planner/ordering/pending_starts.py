@@ -1,7 +1,8 @@
-"""What is ordered after a group or a clone waits for a start in it that is on record as under way.
+"""Make the resources that are ordered after a group or a clone wait for its pending starts.
 
-To the scheduler such a whole runs once its last start has begun: Pacemaker never asks it before that has ended. So it
-is asked what it would still do if these instances could not run at all. Pure: transition in, transition out.
+The scheduler counts a group or a clone as running once its last start has begun, because Pacemaker never plans before
+that start has ended. So hamgr asks the scheduler what it would still do if the starting instances could not run at
+all. The other actions must wait. These functions are pure.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
@@ -16,63 +17,102 @@ from hamgr.cib.transition import GraphAction, Transition
 from hamgr.cluster.graph import walkable, with_what_waits
 from hamgr.cluster.ties import ordered_after
 from hamgr.cluster.tree import whole_of
+from hamgr.resources.planner.actions import list_resource_actions
 
 
 def order_after_pending_starts(
     cib: Cib, transition: Transition, schedule: Callable[[Cib], Transition], companions: Callable[[str], Iterable[str]]
 ) -> Transition:
-    """The transition in which starts and promotions wait for those that they cannot do without; the same object where
-    there are none. Of a clone another instance that runs will do, as far as the constraints say so.
+    """Add an edge from each pending start to the starts and promotions that need it. Without any, return `transition`.
 
-    cib: what the transition is the answer to. It has each unfinished start once more. schedule: asks the scheduler.
-    companions: the members of an instance's group.
+    Where the constraints allow it, another running instance of a clone meets the need.
+
+    cib: the scheduler's input for this transition, in which each pending start is planned again.
+    schedule: asks the scheduler. companions: returns the members of an instance's group.
     """
     pending = history.find_pending_starts(cib.node_states)
-    ups = [action for action in transition.actions if action.kind == "rsc" and action.task in ("start", "promote")]
-    unfinished = [action for action in ups if action.task == "start" and (action.entry, action.node) in pending]
-    absent = {(member, node) for name, node in pending for member in (name, *companions(name))}
-    new = [action for action in ups if action.task == "promote" or (action.entry, action.node) not in absent]
-    names = {base_of(action.resource) for action in unfinished if new}
-    later = {task: ordered_after(cib, names, then=task) if names else {} for task in ("start", "promote")}
-    doubtful = [action for action in new if any(base_of(action.resource) in e for e in later[action.task].values())]
-    if not doubtful:
+    absent = set()  # the starting instances and the rest of their groups, each with its node
+    for name, node in pending:
+        for member in (name, *companions(name)):
+            absent.add((member, node))
+    unfinished = []
+    new = []
+    for action in list_resource_actions(transition, "start", "promote"):
+        if action.task == "start" and (action.entry, action.node) in pending:
+            unfinished.append(action)
+        if action.task == "promote" or (action.entry, action.node) not in absent:
+            new.append(action)
+    if not unfinished or not new:
         return transition
-    starts = {(action.entry, action.node) for action in new if action.task == "start"}
-    supposed = schedule(_without(cib, absent, starts))
-    possible = walkable(supposed.actions, supposed.edges)
-    all_the_same = {_deed(action) for action in supposed.actions if action.id in possible}
-    in_turn = set[str]().union(*ordered_after(cib, names, "start", "serialize").values())  # they need nothing, and wait
-    needy = [action for action in doubtful if _deed(action) not in all_the_same or base_of(action.resource) in in_turn]
-    edges = tuple(_edges(transition, unfinished, needy, later))
-    return replace(transition, edges=(*transition.edges, *edges)) if edges else transition
+
+    names = {base_of(action.resource) for action in unfinished}
+    later = {task: ordered_after(cib, names, then=task) for task in ("start", "promote")}
+    ordered = []
+    for action in new:
+        if any(base_of(action.resource) in dependents for dependents in later[action.task].values()):
+            ordered.append(action)
+    if not ordered:
+        return transition
+
+    new_starts = {(action.entry, action.node) for action in new if action.task == "start"}
+    trial = schedule(_suppose_absent(cib, absent, new_starts))
+    needy = _find_needy(cib, names, ordered, trial)
+    edges = tuple(_list_edges(transition, unfinished, needy, later))
+    if not edges:
+        return transition
+    return replace(transition, edges=(*transition.edges, *edges))
 
 
-def _without(cib: Cib, absent: Set[tuple[str, str]], wanted: Set[tuple[str, str]]) -> Cib:
-    """The state in which some instances run nowhere, and others are drawn to their nodes. Both: instance and node."""
-    states = tuple(
-        replace(state, resources=tuple(e for e in state.resources if (e.id, state.name) not in absent))
-        for state in cib.node_states
-    )
-    running = {(e.id, state.name) for state in states for e in state.resources if history.is_active(e)}
-    barred = {(name, node.name) for name, _ in absent for node in cib.nodes} - running - wanted
-    scores = dict.fromkeys(sorted(barred), -INFINITY) | dict.fromkeys(sorted(wanted), INFINITY)
-    placed = {(_placed_as(cib, name), node): score for (name, node), score in scores.items()}
-    rules = (Location(f"supposed-{name}-{node}", name, node=node, score=s) for (name, node), s in placed.items())
-    return replace(cib, node_states=states, constraints=(*cib.constraints, *rules))
+def _find_needy(cib: Cib, starting: Set[str], ordered: Iterable[GraphAction], trial: Transition) -> list[GraphAction]:
+    """Return the ordered actions that must wait. trial: the transition if the starting primitives could not run."""
+    possible = walkable(trial.actions, trial.edges)
+    happens_anyway = {_identify_outcome(action) for action in trial.actions if action.id in possible}
+    # A resource behind a `serialize` order does not need the first one, but waits for its start all the same.
+    serialized = set[str]().union(*ordered_after(cib, starting, "start", "serialize").values())
+    return [a for a in ordered if _identify_outcome(a) not in happens_anyway or base_of(a.resource) in serialized]
 
 
-def _placed_as(cib: Cib, entry: str) -> str:
-    """By which name a location is about it. Of an anonymous clone's primitive it would be about one instance only."""
-    whole = whole_of(cib, entry) if number_of(entry) is None else None
+def _suppose_absent(cib: Cib, absent: Set[tuple[str, str]], wanted: Set[tuple[str, str]]) -> Cib:
+    """Return a CIB in which the `absent` instances cannot run, and the `wanted` ones are drawn to their nodes.
+
+    Both are sets of (instance, node).
+    """
+    states = []
+    running: set[tuple[str, str]] = set()
+    for state in cib.node_states:
+        entries = tuple(entry for entry in state.resources if (entry.id, state.name) not in absent)
+        states.append(replace(state, resources=entries))
+        running.update((entry.id, state.name) for entry in entries if history.is_active(entry))
+    everywhere = {(name, node.name) for name, _ in absent for node in cib.nodes}
+    scores = {}
+    for name, node in sorted(everywhere - running - wanted):
+        scores[_find_location_target(cib, name), node] = -INFINITY
+    for name, node in sorted(wanted):
+        scores[_find_location_target(cib, name), node] = INFINITY
+    locations = []
+    for (name, node), score in scores.items():
+        locations.append(Location(f"supposed-{name}-{node}", name, node=node, score=score))
+    return replace(cib, node_states=tuple(states), constraints=(*cib.constraints, *locations))
+
+
+def _find_location_target(cib: Cib, entry: str) -> str:
+    """Return the id that a location must name to place this instance.
+
+    Without a number, that is its top-level resource: naming an anonymous clone's primitive would place one copy only.
+    """
+    if number_of(entry) is not None:
+        return entry
+    whole = whole_of(cib, entry)
     return entry if whole is None else whole.id
 
 
-def _deed(action: GraphAction) -> tuple[str, str, str]:
-    """Who is promoted may be another instance for reasons of its own."""
-    return action.task, base_of(action.resource), action.node if action.task == "start" else ""
+def _identify_outcome(action: GraphAction) -> tuple[str, str, str]:
+    """Return a key that matches the action in another transition. That one may promote elsewhere for other reasons."""
+    node = action.node if action.task == "start" else ""
+    return action.task, base_of(action.resource), node
 
 
-def _edges(
+def _list_edges(
     transition: Transition,
     starts: Iterable[GraphAction],
     needy: Iterable[GraphAction],
@@ -80,5 +120,5 @@ def _edges(
 ) -> Iterator[tuple[int, int]]:
     for start, action in product(starts, needy):
         is_ordered = base_of(action.resource) in later[action.task].get(base_of(start.resource), ())
-        if is_ordered and start.id not in with_what_waits(transition.edges, [action.id]):  # or neither would ever come
+        if is_ordered and start.id not in with_what_waits(transition.edges, [action.id]):  # avoids a cycle
             yield start.id, action.id

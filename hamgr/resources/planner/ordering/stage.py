@@ -11,18 +11,25 @@ from hamgr.cib.transition import Transition
 from hamgr.cluster.graph import following, reached
 from hamgr.cluster.ties import list_mandatory_orders
 from hamgr.resources.executor.sets import PROMOTED, UNPROMOTED
-from hamgr.resources.planner.actions import is_probe
+from hamgr.resources.planner.actions import is_probe, list_resource_actions
 from hamgr.resources.planner.draft import Draft
 from hamgr.resources.planner.ordering.disks import list_disk_edges
 from hamgr.resources.planner.ordering.pending_starts import order_after_pending_starts
 
 
 def order_actions(draft: Draft) -> None:
-    plan, configured, states = draft.plan, draft.configured, draft.plan.records.member_states
-    transition = order_after_pending_starts(plan.cib, plan.transition, draft.schedule, configured.companions)
-    edges = (*list_disk_edges(transition, states, configured), *_order_probes_before_promotions(transition, states))
-    transition = replace(transition, edges=(*transition.edges, *edges, *_order_replica_stops(draft, transition)))
-    plan.transition = replace(transition, edges=(*transition.edges, *_order_dependent_stops(draft, transition)))
+    """Add the edges to `Plan.transition`."""
+    plan = draft.plan
+    states = plan.records.member_states
+    transition = order_after_pending_starts(plan.cib, plan.transition, draft.schedule, draft.configured.companions)
+    edges = (
+        *transition.edges,
+        *list_disk_edges(transition, states, draft.configured),
+        *_order_probes_before_promotions(transition, states),
+        *_order_replica_stops(draft, transition),
+    )
+    transition = replace(transition, edges=edges)
+    plan.transition = replace(transition, edges=(*edges, *_order_dependent_stops(draft, transition)))
 
 
 def _order_replica_stops(draft: Draft, transition: Transition) -> Iterator[tuple[int, int]]:
@@ -30,15 +37,20 @@ def _order_replica_stops(draft: Draft, transition: Transition) -> Iterator[tuple
     dependent = {then for _, then in transition.edges}
     for name in draft.find_sets("stop"):
         roles = {(peer.instance, peer.node): peer.role for peer in draft.get_peers(name) if not peer.lost}
-        own = [(a, role) for a in transition.actions if (role := roles.get((a.resource, a.node)))]
-        monitors = (a.id for a, role in own if (a.task, role) == ("monitor", PROMOTED) and a.id not in dependent)
-        stops = (a.id for a, role in own if (a.task, role) == ("stop", UNPROMOTED) and draft.plan.records.is_sound(a))
+        monitors = []
+        stops = []
+        for action in transition.actions:
+            role = roles.get((action.resource, action.node))
+            if role == PROMOTED and action.task == "monitor" and action.id not in dependent:
+                monitors.append(action.id)
+            elif role == UNPROMOTED and action.task == "stop" and draft.plan.records.is_sound(action):
+                stops.append(action.id)
         yield from product(monitors, stops)
 
 
 def _order_dependent_stops(draft: Draft, transition: Transition) -> Iterator[tuple[int, int]]:
     """Stop a group, or a whole clone, after its dependents. The scheduler drops these edges beside a blocked action."""
-    stops = [action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")]
+    stops = list_resource_actions(transition, "stop")
     if not stops:
         return
     after = following(transition.edges)
@@ -47,9 +59,7 @@ def _order_dependent_stops(draft: Draft, transition: Transition) -> Iterator[tup
         if order.symmetrical is False or (order.first_action, order.then_action) != ("start", "start"):
             continue
         dependents = [stop.id for stop in stops if base_of(stop.resource) in thens]
-        peers = (peer for name in firsts for peer in draft.get_peers(name) if peer.node and not peer.lost)
-        staying = {base_of(peer.instance) for peer in peers if (peer.instance, peer.node) not in stopped}
-        ending = set(firsts) - staying
+        ending = _find_fully_stopped(draft, firsts, stopped)
         needed = [stop.id for stop in stops if base_of(stop.resource) in ending]
         for early, late in product(dependents, needed):
             if late not in reached(after, [early]) and early not in reached(after, [late]):
@@ -57,16 +67,35 @@ def _order_dependent_stops(draft: Draft, transition: Transition) -> Iterator[tup
                 yield early, late
 
 
+def _find_fully_stopped(draft: Draft, primitives: tuple[str, ...], stopped: set[tuple[str, str]]) -> set[str]:
+    """Return the primitives of which no instance keeps running after these stops, given as (instance, node)."""
+    ending = set(primitives)
+    for name in primitives:
+        for peer in draft.get_peers(name):
+            if peer.node and not peer.lost and (peer.instance, peer.node) not in stopped:
+                ending.discard(base_of(peer.instance))
+    return ending
+
+
 def _order_probes_before_promotions(transition: Transition, states: Iterable[NodeState]) -> Iterator[tuple[int, int]]:
-    """Edges to a promotion from the probes that may find the master: of an instance that ran there until its history
-    was dropped, or that is on record nowhere as running. Pacemaker has only a start wait for them."""
-    promotions = [action for action in transition.actions if action.kind == "rsc" and action.task == "promote"]
+    """Make a promotion wait for the probes that may find a primary. Pacemaker makes only a start wait for them.
+
+    These probe an instance that ran on the node until its history was dropped, or is recorded as running nowhere.
+    """
+    promotions = list_resource_actions(transition, "promote")
     if not promotions:
         return
-    entries = [(entry, state.name) for state in states for entry in state.resources]
-    ran = {(entry.id, node) for entry, node in entries if history.is_unprobed(entry)}
-    active = (entry for entry, _ in entries if history.is_active(entry))
-    found = {entry.id for entry in active if any(op.op_status != history.PENDING for op in entry.ops)}
-    probes = filter(is_probe, transition.actions)
-    for probe in (each for each in probes if (each.entry, each.node) in ran or each.entry not in found):
-        yield from ((probe.id, each.id) for each in promotions if base_of(each.resource) == base_of(probe.resource))
+    forgotten = set()
+    located = set()
+    for state in states:
+        for entry in state.resources:
+            if history.is_unprobed(entry):
+                forgotten.add((entry.id, state.name))
+            if history.is_active(entry) and any(op.op_status != history.PENDING for op in entry.ops):
+                located.add(entry.id)
+    for probe in filter(is_probe, transition.actions):
+        if probe.entry in located and (probe.entry, probe.node) not in forgotten:
+            continue
+        for promotion in promotions:
+            if base_of(promotion.resource) == base_of(probe.resource):
+                yield probe.id, promotion.id
