@@ -31,14 +31,19 @@ class Assembler:
         """
         names = leaving(configuration, records.states.keys() | records.memberships.keys())
         leavers = {name: records.attributes.get(name, {}) for name in names}
-        cib = self._in_force.of(
-            (configuration, records.overrides, leavers),
-            lambda: in_standby(records.overrides.apply(kept(configuration, leavers)), names),
-        )
+
+        def apply_overrides() -> Cib:
+            with_leavers = kept(configuration, leavers)
+            return in_standby(records.overrides.apply(with_leavers), names)
+
+        cib = self._in_force.of((configuration, records.overrides, leavers), apply_overrides)
         states = tuple(records.states[node.name] for node in cib.nodes if node.name in records.states)
         cib = replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=self._leader)
-        cib = add_mark_locations(replace(cib, directives=(*cib.directives, *keep_unrecovered_failures(states))))
-        return spread_replicas(apply_node_rules(cib, rules) if rules else cib, rules)
+        cib = replace(cib, directives=(*cib.directives, *keep_unrecovered_failures(states)))
+        cib = add_mark_locations(cib)
+        if rules:
+            cib = apply_node_rules(cib, rules)
+        return spread_replicas(cib, rules)
 
     def build_situation(self, snapshot: Snapshot) -> Situation:
         """Return the filters' input. Without the `NO_FENCE` rules, healthy nodes would count as unclean."""

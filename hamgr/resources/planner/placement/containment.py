@@ -29,23 +29,31 @@ _FIRST_PAUSE_S = 10.0  # four times as long after each further fence
 
 def find_failures(state: NodeState) -> Iterator[tuple[ResourceHistory, OpRecord]]:
     """Yield each instance that may be active on a live node and has failed there, with that failure."""
-    for entry in state.resources if state.in_ccm else ():
+    if not state.in_ccm:
+        return
+    for entry in state.resources:
         for op in entry.ops:
-            if op.is_last_failure and _is_open(entry, op):
+            if op.is_last_failure and _is_unresolved(entry, op):
                 yield entry, op
 
 
 def keep_unrecovered_failures(states: Iterable[NodeState]) -> Iterator[KeepFailure]:
-    """A failure that expired before its stop would make the instance count as healthy. A failed stop may expire."""
+    """Yield a directive for each failure that must not expire yet, because its instance has not been stopped.
+
+    Without that failure, the instance would count as healthy. A failed stop may expire.
+    """
     for state in states:
         for entry, failure in find_failures(state):
             if failure.operation != "stop" and history.awaits_stop(state, entry.id):
                 yield KeepFailure(entry.id, state.name, failure.operation, failure.interval_ms, "not-recovered")
 
 
-def _is_open(entry: ResourceHistory, failure: OpRecord) -> bool:
-    is_find = _is_probe(failure) and failure.op_status == history.DONE and failure.rc in (*RUNS, Ocf.NOT_RUNNING)
-    return history.is_active(entry) and not is_find and not history.was_started_since(entry, failure)
+def _is_unresolved(entry: ResourceHistory, failure: OpRecord) -> bool:
+    """Return whether this is a real failure, and the instance has been neither stopped nor started since."""
+    is_probe_answer = _is_probe(failure) and failure.op_status == history.DONE
+    if is_probe_answer and failure.rc in (*RUNS, Ocf.NOT_RUNNING):
+        return False
+    return history.is_active(entry) and not history.was_started_since(entry, failure)
 
 
 def _is_probe(op: OpRecord) -> bool:
@@ -61,20 +69,26 @@ def find_backed_off(
         if record.fenced_whole_node and 0 <= now - record.ended_at < interval_s:
             for resource in record.failed_resources:
                 ages[resource].append(now - record.ended_at)
-    pauses = {resource: doubled(_FIRST_PAUSE_S, 2 * (len(past) - 1), interval_s) for resource, past in ages.items()}
-    return {
-        resource: f"{names.of(resource)} has already caused {len(ages[resource])} fence(s), and the next one waits "
-        f"{pause_s:g} s"
-        for resource, pause_s in pauses.items()
-        if min(ages[resource]) < pause_s
-    }
+    backed_off = {}
+    for resource, fence_ages in ages.items():
+        count = len(fence_ages)
+        pause_s = doubled(_FIRST_PAUSE_S, 2 * (count - 1), interval_s)
+        if min(fence_ages) < pause_s:
+            name = names.of(resource)
+            backed_off[resource] = f"{name} has already caused {count} fence(s), and the next one waits {pause_s:g} s"
+    return backed_off
 
 
 def find_unfenceable_failures(snapshot: Snapshot) -> Iterator[NodeRule]:
     """Yield a `NO_FENCE` rule for each failed instance that must not get its node fenced."""
-    configured, agents, activity = snapshot.configured, snapshot.agents, snapshot.activity
-    states = [state for state in snapshot.records.member_states if state.name not in activity.node_fences]
-    failures = [(state, entry, op) for state in states for entry, op in find_failures(state)]
+    configured = snapshot.configured
+    agents = snapshot.agents
+    activity = snapshot.activity
+    failures = []
+    for state in snapshot.records.member_states:
+        if state.name not in activity.node_fences:
+            for entry, op in find_failures(state):
+                failures.append((state, entry, op))
     uncontrolled = Counter(entry.id for _, entry, op in failures if op.operation == "stop" or _is_probe(op))
     for state, entry, op in failures:
         name = snapshot.names.of(entry.id)
@@ -91,13 +105,19 @@ def find_unfenceable_failures(snapshot: Snapshot) -> Iterator[NodeRule]:
 
 
 def powers_off(fencing: FencingConfig, node: str) -> bool:
-    """Whether a fence powers the node off. Only its first level counts, as a fence ends with the first success."""
-    isolations = (LEVELS[level.level].isolation for level in fencing.levels_for(node)[:1])
-    return any(isolation is not None and isolation.switches_off for isolation in isolations)
+    """Return whether a fence powers the node off. Only the first level counts: a fence ends with its first success."""
+    levels = fencing.levels_for(node)
+    if not levels:
+        return False
+    isolation = LEVELS[levels[0].level].isolation
+    return isolation is not None and isolation.switches_off
 
 
 def _ends_with_disks(entry: ResourceHistory, state: NodeState, configured: Configured, agents: Agents) -> bool:
-    """Whether an instance uses a disk, or is the pod or the Service of something on the node that does."""
+    """Return whether taking the node's disks away ends this instance.
+
+    It does if the instance uses a disk, or is the pod or the Service of another instance on the node that uses one.
+    """
     held = _get_holdings(entry, configured)
     if held.exclusive:
         return not held.outlives_disks

@@ -22,21 +22,29 @@ MOVE_ON_CORDON = "move-on-cordon"
 
 def find_evacuations(situation: Situation, bans: Sequence[NodeRule]) -> Iterator[NodeRule]:
     """Yield a rule for each cordon that its resource should leave."""
-    cib, now = situation.cib, situation.snapshot.now
+    cib = situation.cib
     singles = {top.id: top for top in cib.resources if not isinstance(top, Clone)}
     for ban in bans:
-        if ban.code != CORDONED or (top := singles.get(ban.resource)) is None:
+        if ban.code != CORDONED or ban.resource not in singles:
             continue
+        top = singles[ban.resource]
         runs_there = runs_well(history.node_state(cib, ban.node), {part.id for part in tree(top)})
         removal = find_removal_taint({"spec": situation.nodes[ban.node].restrictions})
-        if runs_there and (removal or _moves_on_cordon(cib, top, now)):
+        if runs_there and (removal or _moves_on_cordon(cib, top, situation.snapshot.now)):
             yield replace(ban, code=EVACUATED)
 
 
 def _moves_on_cordon(cib: Cib, top: Resource, now: int) -> bool:
+    """Return whether any part of the resource has `move-on-cordon`. If no part sets it, the default decides."""
     context = Context(now=now)
-    own = [meta[MOVE_ON_CORDON] for part in tree(top) if MOVE_ON_CORDON in (meta := values(part.meta, context))]
-    return any(map(is_true, own)) if own else is_true(values(cib.rsc_defaults, context).get(MOVE_ON_CORDON))
+    settings = []
+    for part in tree(top):
+        meta = values(part.meta, context)
+        if MOVE_ON_CORDON in meta:
+            settings.append(meta[MOVE_ON_CORDON])
+    if settings:
+        return any(map(is_true, settings))
+    return is_true(values(cib.rsc_defaults, context).get(MOVE_ON_CORDON))
 
 
 def settle_bans(cib: Cib, rules: Sequence[NodeRule], now: int) -> tuple[NodeRule, ...]:
@@ -56,5 +64,6 @@ def settle_bans(cib: Cib, rules: Sequence[NodeRule], now: int) -> tuple[NodeRule
 
 
 def _find_placed(cib: Cib, rules: Sequence[NodeRule], now: int) -> set[str]:
+    """Return the primitives that the scheduler would give a node under these rules."""
     resources = assign_nodes(apply_node_rules(cib, rules), now).resources
     return {leaf.id for top in resources for leaf in top.leaves() if leaf.assigned_to is not None}

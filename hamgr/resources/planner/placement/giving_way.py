@@ -31,6 +31,7 @@ def open_replica_nodes(
             hosts = _list_replica_nodes(cib, clone, instance)
             if not any(ban.node in hosts for ban in own):
                 continue
+            # Try it with all its crowded nodes banned, and then with only the replicas' nodes allowed again.
             closed = tuple(dict.fromkeys((*rules, *own)))
             opened = tuple(rule for rule in closed if rule not in own or rule.node not in hosts)
             if not _has_node(cib, closed, clone, instance, now) and _has_node(cib, opened, clone, instance, now):
@@ -47,4 +48,6 @@ def _list_replica_nodes(cib: Cib, clone: Clone, instance: str) -> set[str]:
 
 
 def _has_node(cib: Cib, rules: Sequence[NodeRule], clone: Clone, instance: str, now: int) -> bool:
-    return number_of(instance) in assign_instances(spread_replicas(apply_node_rules(cib, rules)), now)[clone.id]
+    """Return whether the scheduler would give the instance a node under these rules."""
+    trial = spread_replicas(apply_node_rules(cib, rules))
+    return number_of(instance) in assign_instances(trial, now)[clone.id]

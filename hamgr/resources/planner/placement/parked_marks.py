@@ -1,12 +1,11 @@
-"""How a lost instance is drawn to the standby that waits for it: a node attribute and a location that reads it.
+"""Draw a lost instance to the node of its parked pod, with a "mark": a node attribute, and a location that reads it.
 
-The mark is recorded like everything that decides, so `hamgr simulate --live` sees it too; it is taken away as soon as
-the resource has started again.
+The mark is recorded like every other input of a decision, so `hamgr simulate --live` sees it too. It is removed as
+soon as the resource has started again.
 """
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
-from functools import reduce
 
 from hamgr.cib import history
 from hamgr.cib.cluster_options import read_options
@@ -15,6 +14,7 @@ from hamgr.cib.model import Cib, Colocation, Expression, Location, NodeState, Ru
 from hamgr.cib.transition import Transition
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.ties import bound_to, in_line_with, needing
+from hamgr.resources.planner.actions import list_actions
 from hamgr.resources.scheduler import schedule
 from hamgr.resources.scheduler.simulator import execute
 
@@ -22,82 +22,103 @@ _PREFIX = "parked-"
 
 
 def attribute(resource: str) -> str:
-    """The name of a resource's mark."""
+    """Return the name of the node attribute that is a resource's mark."""
     return f"{_PREFIX}{resource}"
 
 
 def mark(state: NodeState, resource: str) -> NodeState:
-    """The state of the node whose standby is to take a resource over."""
+    """Return the node's state with a mark that draws the resource to it."""
     return history.set_attributes(state, {attribute(resource): "INFINITY"})
 
 
 def unmark(state: NodeState, resource: str = "") -> NodeState:
-    """The state without a resource's mark, or without any."""
-    return history.set_attributes(state, dict.fromkeys(_marks(state, resource)))
+    """Return the node's state without this resource's mark, or without any mark if no resource is given."""
+    return history.set_attributes(state, dict.fromkeys(_list_marks(state, resource)))
 
 
 def is_marked(state: NodeState, resource: str = "") -> bool:
-    """Whether the node has a resource's mark, or any."""
-    return bool(_marks(state, resource))
+    """Return whether the node has this resource's mark, or any mark if no resource is given."""
+    return bool(_list_marks(state, resource))
 
 
 def add_mark_locations(cib: Cib) -> Cib:
-    """The CIB with a location for each mark: score INFINITY where the attribute is."""
-    marked = {name for state in cib.node_states for name in _marks(state)}
-    return replace(cib, constraints=(*cib.constraints, *(_location(name) for name in sorted(marked))))
+    """Return the CIB with a location for each mark, which scores INFINITY on the marked node."""
+    marked = {name for state in cib.node_states for name in _list_marks(state)}
+    return replace(cib, constraints=(*cib.constraints, *(_build_location(name) for name in sorted(marked))))
 
 
 def find_lasting_marks(cib: Cib, resources: Mapping[str, str], now: int) -> set[str]:
-    """Which of the resources that their marks draw to a node each would be left there once they are up and the marks
-    gone, and are not there at the cost of others."""
+    """Return the marked resources that harm no other resource, and would stay on their node once the marks are gone.
+
+    cib: with the marks. resources: the marked node of each resource.
+    """
     transition = schedule(cib, now)
-    costly = _costly(cib, resources, transition, now)
-    if costly:  # the others are judged without these
+    costly = _find_costly_marks(cib, resources, transition, now)
+    if costly:  # judge the others again without these marks
         rest = {name: node for name, node in resources.items() if base_of(name) not in costly}
-        return find_lasting_marks(_unmarked(cib, resources.keys() - rest.keys()), rest, now) if rest else set()
-    there = _unmarked(execute(cib, transition, now).cib, resources)
-    ends = [action for action in schedule(there, now).actions if action.task in ("stop", "migrate_to")]
-    leaving = {action.resource for action in ends if resources.get(action.resource) == action.node}
-    # Which instance of a set would go to the node that is left free depends on who is promoted by then.
-    unsettled = {base_of(action.resource) for action in ends if number_of(action.resource) is not None}
+        if not rest:
+            return set()
+        return find_lasting_marks(_remove_marks(cib, resources.keys() - rest.keys()), rest, now)
+    afterwards = _remove_marks(execute(cib, transition, now).cib, resources)
+    departures = list_actions(schedule(afterwards, now), "stop", "migrate_to")
+    leaving = {action.resource for action in departures if resources.get(action.resource) == action.node}
+    # If one instance of a set would move, none is marked: which one takes the free node depends on who is primary then.
+    unsettled = {base_of(action.resource) for action in departures if number_of(action.resource) is not None}
     return {name for name in resources if name not in leaving and base_of(name) not in unsettled}
 
 
-def _costly(cib: Cib, resources: Collection[str], transition: Transition, now: int) -> set[str]:
-    """The configured ids of those whose marks may be why another resource stays down, or one is stopped that need not
-    go with them. transition: with the marks."""
-    share_room = read_options(cib, now).placement != "default"
-    if not share_room and not any(isinstance(one, Colocation) for one in cib.constraints):
+def _find_costly_marks(cib: Cib, resources: Collection[str], transition: Transition, now: int) -> set[str]:
+    """Return the configured ids of the resources whose marks may keep another one down, or stop it without need.
+
+    transition: the scheduler's answer with the marks.
+    """
+    shares_capacity = read_options(cib, now).placement != "default"
+    if not shares_capacity and not any(isinstance(one, Colocation) for one in cib.constraints):
         return set()
-    plain = schedule(_unmarked(cib, resources), now)
-    (stops, starts), (plain_stops, plain_starts) = map(_stopped_and_started, (transition, plain))
+    unmarked = schedule(_remove_marks(cib, resources), now)
+    stops = _find_primitives(transition, "stop")
+    starts = _find_primitives(transition, "start")
+    unmarked_stops = _find_primitives(unmarked, "stop")
+    unmarked_starts = _find_primitives(unmarked, "start")
+
+    stopped_by_marks = stops - unmarked_stops
+    spared_by_marks = unmarked_stops - stops
+    needing_start = stopped_by_marks | (unmarked_starts - spared_by_marks)
+    left_down = needing_start - starts
+
     names = set(map(base_of, resources))
-    down = ((stops - plain_stops) | (plain_starts - (plain_stops - stops))) - starts
     pods = {base_of(action.resource) for action in transition.actions if holdings_of(action).has_pod}
-    going_along = needing(cib, names) | (in_line_with(cib, names) - pods)  # a disk that is in no group, say
-    harmed = set(map(base_of, down)) | (set(map(base_of, stops - plain_stops)) - going_along)
+    moving_along = needing(cib, names) | (in_line_with(cib, names) - pods)  # such as a disk that is in no group
+    harmed = set(map(base_of, left_down)) | (set(map(base_of, stopped_by_marks)) - moving_along)
     tied = bound_to(cib, harmed) & names
-    return tied or (names if harmed and share_room else set())
+    if tied:
+        return tied
+    if harmed and shares_capacity:  # any of the marks may have taken the capacity
+        return names
+    return set()
 
 
-def _stopped_and_started(transition: Transition) -> list[set[str]]:
-    """Primitives, but for fence devices: where those are on record costs nobody anything."""
-    actions = [each for each in transition.actions if each.agent is not None and each.agent.standard != "stonith"]
-    return [{each.resource for each in actions if each.task == task} for task in ("stop", "start")]
+def _find_primitives(transition: Transition, task: str) -> set[str]:
+    """Return the primitives that have this task. Fence devices are left out: their place affects nobody."""
+    actions = list_actions(transition, task)
+    return {action.resource for action in actions if action.agent is not None and action.agent.standard != "stonith"}
 
 
-def _unmarked(cib: Cib, resources: Collection[str]) -> Cib:
-    return replace(cib, node_states=tuple(reduce(unmark, resources, state) for state in cib.node_states))
+def _remove_marks(cib: Cib, resources: Collection[str]) -> Cib:
+    states = []
+    for state in cib.node_states:
+        for resource in resources:
+            state = unmark(state, resource)
+        states.append(state)
+    return replace(cib, node_states=tuple(states))
 
 
-def _marks(state: NodeState, resource: str = "") -> list[str]:
-    return [name for name in state.attributes if name == attribute(resource) or (not resource and _is_mark(name))]
+def _list_marks(state: NodeState, resource: str = "") -> list[str]:
+    if resource:
+        return [name for name in state.attributes if name == attribute(resource)]
+    return [name for name in state.attributes if name.startswith(_PREFIX)]
 
 
-def _is_mark(name: str) -> bool:
-    return name.startswith(_PREFIX)
-
-
-def _location(name: str) -> Location:
+def _build_location(name: str) -> Location:
     rule = Rule(f"{name}-rule", (Expression(name, "defined"),), score_attribute=name)
     return Location(name, name.removeprefix(_PREFIX), rules=(rule,))

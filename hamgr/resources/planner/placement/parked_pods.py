@@ -4,12 +4,12 @@ That is faster than a start anywhere else. A mark in the node's attributes carri
 """
 
 from collections.abc import Iterable
-from functools import reduce
 
 from hamgr.cib import history
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import NodeState
 from hamgr.cluster.records import Records
+from hamgr.resources.planner.actions import find_fenced_nodes, list_actions
 from hamgr.resources.planner.draft import Draft
 from hamgr.resources.planner.placement import parked_marks
 from hamgr.resources.planner.placement.assembly import Assembler
@@ -29,32 +29,45 @@ class ParkedPods:
 
     def prefer_for_failures(self, failures: Iterable[Failure]) -> None:
         """Mark the parked pods of failed instances, with one trial for all: a drain fails many at once."""
-        others = [failure for failure in failures if not self._follow_disk(failure.resource)]
-        self._mark_if_lasting((self._find_parked_member(f.resource), f.node) for f in others if self._may_move(f))
+        others = []
+        for failure in failures:
+            if not self._follow_disk(failure.resource):
+                others.append(failure)
+        movable = [failure for failure in others if self._may_move(failure)]
+        self._mark_if_lasting((self._find_parked_member(failure.resource), failure.node) for failure in movable)
 
     def prefer_for_lost_nodes(self) -> bool:
-        """Mark the parked pods of what is lost with a node and would start elsewhere. Return whether any is new."""
-        actions = self._plan.transition.actions
-        fenced = {action.node for action in actions if action.task == "stonith"}
+        """Mark the parked pods of a fenced node's instances, if those would start elsewhere. Return whether it did."""
+        transition = self._plan.transition
+        fenced = find_fenced_nodes(transition)
         if not fenced:
             return False
-        restarted = {(action.resource, action.node) for action in actions if action.task == "stop"}
-        starts = [(a.resource, a.node) for a in actions if a.task == "start" and (a.resource, a.node) not in restarted]
+        stopped = {(stop.resource, stop.node) for stop in list_actions(transition, "stop")}
+        starts = [(start.resource, start.node) for start in list_actions(transition, "start")]
+        starts = [start for start in starts if start not in stopped]  # without the restarts in place
         if self._has_marked and any(self._parked.get(name, node) != node for name, node in starts):
             # Earlier marks have displaced other resources. Mark all now, or this would repeat for each of them.
+            # With an empty node, a resource outside a set is marked even if it would start at its parked pod anyway.
             starts = [(name, "" if number_of(name) is None else node) for name, node in starts]
-        return self._mark_if_lasting(start for start in starts if self._parked.get(start[0]) not in fenced)
+        return self._mark_if_lasting((name, node) for name, node in starts if self._parked.get(name) not in fenced)
 
     def probe_started_pods(self) -> bool:
-        """Have a group probed where its parked pod already has the disk: a start elsewhere would fail and ban a healthy
-        node. Return whether the records have changed."""
-        starts = (action for action in self._plan.transition.actions if action.task == "start")
-        found = {a.resource: node for a in starts if (node := self._started.get(a.resource, a.node)) != a.node}
+        """Have a group probed on the node where its parked pod already has the disk. Return whether there was one.
+
+        A start elsewhere would fail, and ban a healthy node.
+        """
+        found = {}
+        for start in list_actions(self._plan.transition, "start"):
+            node = self._started.get(start.resource, start.node)
+            if node != start.node:
+                found[start.resource] = node
         for resource, node in found.items():
             state = parked_marks.unmark(self._plan.records.state(node), resource)
             members = self._draft.configured.companions(resource)
-            down = [each for name in members for each in history.not_running(state, name)]
-            self._plan.records = self._plan.records.with_state(reduce(history.forget_resource, down, state))
+            stopped = [instance for name in members for instance in history.not_running(state, name)]
+            for instance in stopped:
+                state = history.forget_resource(state, instance)  # without a history there, it gets a probe
+            self._plan.records = self._plan.records.with_state(state)
         self._plan.probed_pods = found
         return bool(found)
 
@@ -65,14 +78,19 @@ class ParkedPods:
         return next(filter(self._parked.get, restarted), resource)
 
     def _follow_disk(self, resource: str) -> bool:
-        """Mark the group's parked pod unconditionally if it already has the disk."""
-        member = next(filter(self._started.get, self._draft.configured.companions(resource)), "")
-        if member:
-            self._plan.records, self._has_marked = self._with_marks([member]), True
-        return bool(member)
+        """Mark the group's parked pod unconditionally if it already has the disk. Return whether it has."""
+        for member in self._draft.configured.companions(resource):
+            if self._started.get(member):
+                self._plan.records = self._with_marks([member])
+                self._has_marked = True
+                return True
+        return False
 
     def _may_move(self, failure: Failure) -> bool:
-        """An application that has crashed both here and at the target must not tour all nodes."""
+        """Return whether the failed instance may move to its parked pod.
+
+        It stays if its application has crashed on both nodes. Otherwise it would move from node to node without end.
+        """
         target = self._parked.get(self._find_parked_member(failure.resource))
         if target is None:
             return False
@@ -82,14 +100,16 @@ class ParkedPods:
         return failure.external or not all(_has_crashed(state, failure.resource) for state in states)
 
     def _mark_if_lasting(self, starts: Iterable[tuple[str, str]]) -> bool:
-        """Keep the marks that harm no other resource and cause no move back. `starts`: where each would start."""
+        """Set the marks that harm no other resource and cause no move back. Return whether any was set.
+
+        starts: each resource, with the node where it would start without a mark.
+        """
         records = self._plan.records
-        wanted = {
-            resource: target
-            for resource, node in starts
-            if (target := self._parked.get(resource, node)) != node
-            if not parked_marks.is_marked(records.state(target), resource)
-        }
+        wanted = {}
+        for resource, node in starts:
+            target = self._parked.get(resource, node)
+            if target != node and not parked_marks.is_marked(records.state(target), resource):
+                wanted[resource] = target
         if not wanted:
             return False
         trial = self._assembler.assemble(self._draft.configured.cib, self._with_marks(wanted), records.rules)
@@ -113,5 +133,5 @@ def mark_before_fence(snapshot: Snapshot, resource: str, node: str) -> Records:
 
 
 def _has_crashed(state: NodeState, resource: str) -> bool:
-    """A pod that was deleted or evicted does not count."""
+    """Return whether the resource has failed on this node. A pod that was deleted or evicted does not count."""
     return bool(history.fail_counts(state).get(resource)) and not history.was_found_gone(state, resource)

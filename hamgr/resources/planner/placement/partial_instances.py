@@ -22,8 +22,15 @@ def find_partial_instance_bans(cib: Cib, now: int) -> Iterator[NodeRule]:
         return
     work = assign_nodes(cib, now)
     for need in needs:
-        placed = [[leaf.assigned_to for leaf in child.leaves()] for child in work.by_id[need.with_rsc].children]
-        used = {node.name for nodes in placed for node in nodes if node}
-        complete = {node.name for nodes in placed if all(nodes) for node in nodes if node}
-        for name in sorted(used - complete) if complete else ():
+        used = set()
+        complete = set()
+        for instance in work.by_id[need.with_rsc].children:
+            assigned = [leaf.assigned_to for leaf in instance.leaves()]
+            nodes = {node.name for node in assigned if node}
+            used |= nodes
+            if all(assigned):
+                complete |= nodes
+        if not complete:
+            continue
+        for name in sorted(used - complete):
             yield NodeRule(INCOMPLETE, need.rsc, name, f"only a part of {need.with_rsc} can run on node {name}")

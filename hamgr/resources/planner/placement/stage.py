@@ -40,38 +40,46 @@ def place_resources(draft: Draft) -> None:
         _schedule(draft, assembler, rules)
     if _assume_redefined_running(draft):
         _schedule(draft, assembler, rules)
-    if not has_resources(draft.configured, draft.snapshot.records.states):  # a preview: the leader would only fence
+    # Only a preview plans for a cluster without resources. There, the leader would do nothing but fence.
+    if not has_resources(draft.configured, draft.snapshot.records.states):
         fences = tuple(line for line in draft.plan.transition.summary if line.task)
         draft.plan.transition = replace(draft.plan.transition, summary=fences)
 
 
 def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -> None:
-    plan, now = draft.plan, draft.snapshot.now
+    """Settle the rules, then ask the scheduler. Each step sees the rules that the earlier steps have added."""
+    plan = draft.plan
+    now = draft.snapshot.now
     assemble = partial(assembler.assemble, draft.configured.cib, plan.records)
-    # How many instances of a set may share a node depends on these, so each trial needs them.
-    bare = assemble([rule for rule in rules if rule.code == MISMATCH])
-    rules = open_replica_nodes(bare, rules, settle_bans(bare, rules, now), now)
-    rules = close_unusable_nodes(bare, rules, plan.records.rules, now)
-    cib = assemble(rules) if rules else bare
-    for find_rules in (limit_sharing, find_partial_instance_bans):
-        if further := tuple(find_rules(cib, now)):
-            rules += further
-            cib = assemble(rules)
-    facts = draft.activity.facts
-    if facts is not None and (further := tuple(evacuate_sets(draft, cib, rules, assemble))):
-        rules += further
-        cib = assemble(rules)
-    if facts is not None:
-        further = spread_over_zones(cib, facts, lambda more: assemble((*rules, *more)), now, draft.names)
+    # The mismatches decide how many instances of a set may share a node, so each trial needs them.
+    base = assemble([rule for rule in rules if rule.code == MISMATCH])
+    rules = open_replica_nodes(base, rules, settle_bans(base, rules, now), now)
+    rules = close_unusable_nodes(base, rules, plan.records.rules, now)
+    cib = assemble(rules) if rules else base
+
+    def assemble_with(further: tuple[NodeRule, ...]) -> Cib:
+        return assemble((*rules, *further))
+
+    def add_rules(found: Iterable[NodeRule]) -> None:
+        nonlocal rules, cib
+        further = tuple(found)
         if further:
             rules += further
             cib = assemble(rules)
+
+    add_rules(limit_sharing(cib, now))
+    add_rules(find_partial_instance_bans(cib, now))
+    facts = draft.activity.facts
+    if facts is not None:
+        add_rules(evacuate_sets(draft, cib, rules, assemble))
+        add_rules(spread_over_zones(cib, facts, assemble_with, now, draft.names))
     plan.records = replace(plan.records, rules=rules)
     plan.cib = drop_repaired_failures(cib, draft.activity.running_actions)
     plan.cib, plan.transition = draft.try_directives(_forbid_promoting_busy_replicas(draft))
 
 
 def _find_bans(snapshot: Snapshot, assembler: Assembler) -> tuple[NodeRule, ...]:
+    """Return the filters' bans and the evacuations. Without facts, return the bans that are already known."""
     if snapshot.activity.facts is None:
         mismatches = (rule for rule in snapshot.records.rules if rule.code == MISMATCH)
         return tuple(dict.fromkeys((*mismatches, *snapshot.activity.bans)))
@@ -82,20 +90,26 @@ def _find_bans(snapshot: Snapshot, assembler: Assembler) -> tuple[NodeRule, ...]
 
 def _drop_unwanted_waits(draft: Draft, assembler: Assembler) -> tuple[NodeRule, ...]:
     """Return the bans. A resource that would not be started anyway no longer waits for its object."""
-    plan, bans = draft.plan, _find_bans(draft.snapshot, assembler)
+    plan = draft.plan
+    bans = _find_bans(draft.snapshot, assembler)
     if not draft.activity.recheck_waits:
         return bans
     others = [rule for rule in plan.records.rules if rule.code != WAITS]
     transition = draft.schedule(assembler.assemble(draft.configured.cib, plan.records, others))
-    plan.wanted_waits = wanted = frozenset(action.resource for action in transition.actions if action.task == "start")
+    wanted = frozenset(action.resource for action in transition.actions if action.task == "start")
+    plan.wanted_waits = wanted
     return tuple(rule for rule in bans if rule.code != WAITS or rule.resource in wanted)
 
 
 def _forbid_promoting_busy_replicas(draft: Draft) -> Iterator[ForbidPromotion]:
-    """The scheduler counts a replica that is stopping or starting as running, and would let its set wait for it."""
+    """Forbid the promotion of a replica that is stopping, or is starting and has no promotion score yet.
+
+    The scheduler counts such a replica as running, and would let its set wait for it.
+    """
     for action in draft.busy_replicas:
         attributes = draft.plan.records.state(action.node).attributes
-        if action.task == "stop" or not promotion_score(action.resource, None).keys() <= attributes.keys():
+        has_score = promotion_score(action.resource, None).keys() <= attributes.keys()
+        if action.task == "stop" or not has_score:
             yield ForbidPromotion(action.resource, action.node, "replica-busy")
 
 
@@ -122,18 +136,18 @@ def drop_repaired_failures(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
     tasks = {(action.entry, action.node): action.task for action in operations if action.task in _HIDES_REPAIR}
     if not tasks:
         return cib
-
-    def settled(entry: ResourceHistory, task: str | None) -> ResourceHistory:
-        if task == "start":
-            # Without a date: after failure-timeout the scheduler would take a start that lasts for none at all.
-            pending = (replace(op, last_rc_change=0) for op in entry.ops if op.op_status == history.PENDING)
-            return replace(entry, ops=tuple(pending))
-        if task and entry.started is not None and not entry.started.has_failed:
-            return replace(entry, ops=tuple(op for op in entry.ops if not op.is_last_failure))
-        return entry
-
-    states = (
-        replace(state, resources=tuple(settled(entry, tasks.get((entry.id, state.name))) for entry in state.resources))
-        for state in cib.node_states
-    )
+    states = []
+    for state in cib.node_states:
+        entries = tuple(_drop_failures(entry, tasks.get((entry.id, state.name))) for entry in state.resources)
+        states.append(replace(state, resources=entries))
     return replace(cib, node_states=tuple(states))
+
+
+def _drop_failures(entry: ResourceHistory, running_task: str | None) -> ResourceHistory:
+    if running_task == "start":
+        # Only the pending start stays. It loses its date, or the scheduler would ignore it after failure-timeout.
+        pending = (replace(op, last_rc_change=0) for op in entry.ops if op.op_status == history.PENDING)
+        return replace(entry, ops=tuple(pending))
+    if running_task and entry.started is not None and not entry.started.has_failed:
+        return replace(entry, ops=tuple(op for op in entry.ops if not op.is_last_failure))
+    return entry

@@ -1,5 +1,6 @@
 """Starts the instances of a set in different zones where it can. A new disk stays in its first zone for good."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from hamgr.api.part_names import Names
@@ -19,30 +20,49 @@ def spread_over_zones(
 
     assemble: returns `cib` with further rules.
     """
-    zones = {node.name: zone for node in cib.nodes if (zone := _find_zone(facts, node.name))}
+    zones = _read_zones(cib, facts)
+    if len(set(zones.values())) < 2:
+        return ()
+    sets = find_sets(cib)
+    if not sets:
+        return ()
     rules: tuple[NodeRule, ...] = ()
-    if len(set(zones.values())) < 2 or not (sets := find_sets(cib)):
-        return rules
     placed = assign_instances(cib, now)
     for name, clone in sets.items():
         running = {number_of(entry.id) for _, entry in list_active(clone, cib)}
-        for number in sorted((each for each in placed[name] if each is not None), reverse=True):
+        numbers = [number for number in placed[name] if number is not None]
+        for number in sorted(numbers, reverse=True):
             chosen = {each: zones.get(node, "") for each, node in placed[name].items() if each is not None}
-            if number in running or list(chosen.values()).count(chosen[number]) == 1:
+            instances_in = Counter(chosen.values())
+            if number in running or instances_in[chosen[number]] == 1:
                 continue
-            alone = [each for each, zone in chosen.items() if list(chosen.values()).count(zone) == 1]
-            # Those that already have a zone to themselves must not take the node that this one leaves.
-            moving = (each for each in (number, *alone) if each not in running)
-            bans = tuple(rule for each in moving for rule in _ban_zones_of_others(clone, each, chosen, zones, names))
-            trial = assign_instances(assemble(tuple(dict.fromkeys((*rules, *bans)))), now)
+            # The instances that already have a zone to themselves must not take the node that this one leaves.
+            alone = [each for each, zone in chosen.items() if instances_in[zone] == 1 and each not in running]
+            bans: list[NodeRule] = []
+            for each in (number, *alone):
+                bans += _ban_zones_of_others(clone, each, chosen, zones, names)
+            trial_rules = tuple(dict.fromkeys((*rules, *bans)))
+            trial = assign_instances(assemble(trial_rules), now)
             is_wider = _count_zones(trial[name].values(), zones) > _count_zones(placed[name].values(), zones)
-            if is_wider and all(trial[each].keys() >= placed[each].keys() for each in placed):
-                rules, placed = tuple(dict.fromkeys((*rules, *bans))), trial
+            if is_wider and _places_all(trial, placed):
+                rules = trial_rules
+                placed = trial
     return rules
 
 
-def _find_zone(facts: Facts, node: str) -> str:
-    return facts.nodes[node].labels.get(ZONE, "") if node in facts.nodes else ""
+def _read_zones(cib: Cib, facts: Facts) -> dict[str, str]:
+    """Return the zone of each node that has one."""
+    zones = {}
+    for node in cib.nodes:
+        known = facts.nodes.get(node.name)
+        if known is not None and known.labels.get(ZONE):
+            zones[node.name] = known.labels[ZONE]
+    return zones
+
+
+def _places_all(trial: Mapping[str, Mapping[int | None, str]], before: Mapping[str, Mapping[int | None, str]]) -> bool:
+    """Return whether every instance of every clone that had a node before also has one in the trial."""
+    return all(trial[clone].keys() >= before[clone].keys() for clone in before)
 
 
 def _count_zones(nodes: Iterable[str], zones: Mapping[str, str]) -> int:
@@ -52,8 +72,10 @@ def _count_zones(nodes: Iterable[str], zones: Mapping[str, str]) -> int:
 def _ban_zones_of_others(
     clone: Clone, number: int, chosen: Mapping[int, str], zones: Mapping[str, str], names: Names
 ) -> Iterator[NodeRule]:
+    """Yield the bans that keep one instance out of the zones of the others. chosen: the zone of each instance."""
     taken = {zone for other, zone in chosen.items() if other != number}
-    for member in (f"{part.id}:{number}" for part in tree(clone) if isinstance(part, Primitive)):
+    members = [f"{part.id}:{number}" for part in tree(clone) if isinstance(part, Primitive)]
+    for member in members:
         for node, zone in zones.items():
             if zone in taken:
                 yield NodeRule(ZONE_TAKEN, member, node, f"another instance of {names.of(clone.id)} is in zone {zone}")
