@@ -25,7 +25,9 @@ def keep_primary_without_successor(draft: Draft) -> None:
     plan = draft.plan
     committed = {base_of(action.resource) for action in draft.activity.running_actions if action.task == "demote"}
     committed |= _find_requests(draft, "accept_loss")
-    for name in (each for each in draft.find_sets("demote") if each not in committed):
+    for name in draft.find_sets("demote"):
+        if name in committed:
+            continue
         primary = _find_primary(draft.get_peers(name))
         if primary is None or not has_task(plan.transition, "demote", [primary]):
             continue
@@ -33,10 +35,13 @@ def keep_primary_without_successor(draft: Draft) -> None:
         for wait, directives in _list_ways_to_keep(draft, primary, others):
             cib, transition = draft.try_directives(directives)
             stays = not has_task(transition, "demote", [primary])
-            if stays or has_task(transition, "promote", others):  # otherwise it has failed, which waits for nothing
-                plan.cib, plan.transition, plan.poll = cib, transition, True
-                plan.postponed += (wait,) if stays else ()
-                break
+            if not stays and not has_task(transition, "promote", others):
+                continue  # it is demoted even without a successor, so it has failed, and a recovery never waits
+            plan.adopt(cib, transition)
+            plan.poll = True
+            if stays:
+                plan.postponed += (wait,)
+            break
 
 
 def _list_ways_to_keep(draft: Draft, primary: Peer, others: Sequence[Peer]) -> Iterator[tuple[Wait, list[Directive]]]:
@@ -45,33 +50,39 @@ def _list_ways_to_keep(draft: Draft, primary: Peer, others: Sequence[Peer]) -> I
     behind = [peer for peer in others if peer.role == UNPROMOTED and not _can_take_over(peer, transition)]
     is_resting = base_of(primary.instance) in find_resting_sets(draft)
     if is_resting:
-        code, reason = "demotion-refused", "has refused to be demoted, and is asked again later"
+        code = "demotion-refused"
+        reason = "has refused to be demoted, and is asked again later"
     elif has_task(transition, "stop", [primary]):
         return
     elif not has_task(transition, "promote", others):
-        code, reason = "no-successor", "stays promoted until another instance can take over"
+        code = "no-successor"
+        reason = "stays promoted until another instance can take over"
     elif has_task(transition, "promote", behind):
         awaited = ", ".join(draft.names.briefly(peer.instance) for peer in behind)
-        code, reason = "replica-behind", f"stays promoted until {awaited} is in sync"
+        code = "replica-behind"
+        reason = f"stays promoted until {awaited} is in sync"
     else:
         return
-    wait = _keep_promoted(draft, primary, code, reason)
+    wait = _build_wait(draft, primary, code, reason)
     if code == "replica-behind":
-        yield wait, _forbid(behind, code)
-    yield wait, [*_release_role(draft, primary, code, colocations=is_resting), *_forbid(others, code)]
+        yield wait, _forbid_promotions(behind, code)
+    yield wait, [*_release_role(draft, primary, code, colocations=is_resting), *_forbid_promotions(others, code)]
 
 
-def _keep_promoted(draft: Draft, primary: Peer, code: str, reason: str) -> Wait:
+def _build_wait(draft: Draft, primary: Peer, code: str, reason: str) -> Wait:
     return Wait(code, primary.instance, "demote", primary.node, f"{draft.names.of(primary.instance)} {reason}")
 
 
 def _release_role(draft: Draft, primary: Peer, reason: str, *, colocations: bool) -> Iterator[Directive]:
-    """Suspend what drives the role or the primary off its node. `colocations`: the mandatory ones as well."""
+    """Yield directives that keep the primary, and suspend the constraints that drive it or its role off its node.
+
+    colocations: suspend the mandatory colocations as well.
+    """
     clone = whole_of(draft.plan.cib, primary.instance)
     assert clone is not None
     ids = {part.id for part in tree(clone)}
 
-    def binds(one: object) -> bool:
+    def drives_role_away(one: object) -> bool:
         if isinstance(one, Colocation):
             return one.rsc in ids and one.rsc_role == PROMOTED and (colocations or abs(one.score) < INFINITY)
         if isinstance(one, Location):
@@ -79,7 +90,9 @@ def _release_role(draft: Draft, primary: Peer, reason: str, *, colocations: bool
         return False
 
     yield KeepPrimary(clone.id, reason)
-    yield from (SuspendConstraint(clone.id, one.id, reason) for one in draft.plan.cib.constraints if binds(one))
+    for constraint in draft.plan.cib.constraints:
+        if drives_role_away(constraint):
+            yield SuspendConstraint(clone.id, constraint.id, reason)
 
 
 def keep_primary_off_failed_nodes(draft: Draft) -> None:
@@ -92,22 +105,36 @@ def keep_primary_off_failed_nodes(draft: Draft) -> None:
         primary = _find_primary(draft.get_peers(name))
         if primary is None:
             continue
-        targets = {a.node for a in plan.transition.actions if (a.task, a.resource) == ("start", primary.instance)}
-        members = set(draft.configured.companions(name))
-        failed = {
-            node for node in targets if members & set(map(base_of, history.fail_counts(plan.records.state(node))))
-        }
-        locations = (one for one in plan.cib.constraints if isinstance(one, Location) and 0 < one.score < INFINITY)
-        others = bound_to(plan.cib, [name]) - bound_to(plan.cib, [name], by=())
-        drawing = [one for one in locations if one.node in failed and one.rsc in others]
-        if drawing:
-            cib, transition = draft.try_directives(SuspendConstraint(name, one.id, "replica-failed") for one in drawing)
-            if not has_task(transition, "demote", [primary]):
-                plan.cib, plan.transition = cib, transition
+        failed = _find_failed_targets(draft, name, primary)
+        tied = bound_to(plan.cib, [name]) - bound_to(plan.cib, [name], by=())
+        suspended = []
+        for one in plan.cib.constraints:
+            if isinstance(one, Location) and 0 < one.score < INFINITY and one.node in failed and one.rsc in tied:
+                suspended.append(SuspendConstraint(name, one.id, "replica-failed"))
+        if not suspended:
+            continue
+        cib, transition = draft.try_directives(suspended)
+        if not has_task(transition, "demote", [primary]):
+            plan.adopt(cib, transition)
+
+
+def _find_failed_targets(draft: Draft, name: str, primary: Peer) -> set[str]:
+    """Return the nodes where the plan starts the primary, and where a member of its set has a fail count."""
+    members = set(draft.configured.companions(name))
+    failed = set()
+    for action in draft.plan.transition.actions:
+        if action.task == "start" and action.resource == primary.instance:
+            fail_counts = history.fail_counts(draft.plan.records.state(action.node))
+            if not members.isdisjoint(map(base_of, fail_counts)):
+                failed.add(action.node)
+    return failed
 
 
 def replace_failed_primary(draft: Draft) -> None:
-    """Promote a complete replica. By its old score, the failed primary would be restarted first while writes wait."""
+    """Promote a replica that has all data, in place of a failed primary.
+
+    Because of its old score, the failed primary would otherwise be restarted and promoted again while writes wait.
+    """
     plan = draft.plan
 
     def is_replaceable(peer: Peer) -> bool:
@@ -123,18 +150,20 @@ def replace_failed_primary(draft: Draft) -> None:
 
     before = plan.transition
     for peers in map(draft.get_peers, draft.find_sets("promote")):
-        failed, successors = list(filter(is_replaceable, peers)), list(filter(is_successor, peers))
+        failed = list(filter(is_replaceable, peers))
+        successors = list(filter(is_successor, peers))
         if failed and successors:
-            cib, transition = draft.try_directives(_forbid(failed, "primary-failed"))
+            cib, transition = draft.try_directives(_forbid_promotions(failed, "primary-failed"))
             if has_task(transition, "promote", successors):
-                plan.cib, plan.transition = cib, transition
+                plan.adopt(cib, transition)
     if plan.transition is not before:  # a colocation may now move the role of another set
         keep_primary_without_successor(draft)
 
 
 def forbid_second_primary(draft: Draft) -> None:
     """Promote nothing beside a failed or removed primary that cannot be stopped: the scheduler does not count it."""
-    plan, code = draft.plan, "primary-blocked"
+    plan = draft.plan
+    code = "primary-blocked"
     for peers in map(draft.get_peers, draft.find_sets("promote")):
         primary = _find_primary(peers)
         if primary is None or any(has_task(plan.transition, task, [primary]) for task in ("demote", "stop")):
@@ -145,28 +174,39 @@ def forbid_second_primary(draft: Draft) -> None:
             reason = "is no longer configured, and stays promoted until it is managed again"
         else:
             continue
-        plan.cib, plan.transition = draft.try_directives(_forbid((p for p in peers if p.role == UNPROMOTED), code))
-        plan.postponed += (_keep_promoted(draft, primary, code, reason),)
+        replicas = [peer for peer in peers if peer.role == UNPROMOTED]
+        plan.cib, plan.transition = draft.try_directives(_forbid_promotions(replicas, code))
+        plan.postponed += (_build_wait(draft, primary, code, reason),)
         plan.poll = True
 
 
 def find_resting_sets(draft: Draft) -> frozenset[str]:
-    """Return the sets whose primary is not asked to step down yet. A switchover request ends the rest."""
+    """Return the sets whose primary has refused a demotion, and is not asked again yet.
+
+    An operator's request for a switchover ends that pause.
+    """
     return draft.activity.resting - _find_requests(draft, "switchover")
 
 
 def _find_requests(draft: Draft, name: str) -> set[str]:
+    """Return the resources that have an operator's request of this name."""
     return {request.resource for request in draft.plan.records.overrides.orders if request.name == name}
 
 
 def _find_primary(peers: Iterable[Peer]) -> Peer | None:
-    """An instance without a promotion score is either unwanted by its agent or the disk below the database."""
-    return next((peer for peer in peers if peer.role == PROMOTED and not peer.lost and peer.score > 0), None)
+    """Return the live primary, or None.
+
+    It must have a promotion score. One without is either unwanted by its agent, or the disk below the database.
+    """
+    for peer in peers:
+        if peer.role == PROMOTED and not peer.lost and peer.score > 0:
+            return peer
+    return None
 
 
 def _can_take_over(peer: Peer, transition: Transition) -> bool:
     return is_in_step(peer.instance, peer.attributes) and not has_task(transition, "stop", [peer])
 
 
-def _forbid(peers: Iterable[Peer], reason: str) -> list[Directive]:
+def _forbid_promotions(peers: Iterable[Peer], reason: str) -> list[Directive]:
     return [ForbidPromotion(peer.instance, peer.node, reason) for peer in peers]

@@ -1,7 +1,8 @@
-"""Moves the resource that a set's role must be with, when the set would otherwise lack a primary."""
+"""Move a set's "partner", the resource that its primary must share a node with, if the set would lack a primary."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from operator import attrgetter
 
 from hamgr.cib import history
 from hamgr.cib.directives import SuspendConstraint
@@ -20,24 +21,30 @@ _TIE_BREAK = 1
 
 
 def move_partners_to_a_replica(draft: Draft) -> None:
-    """The scheduler places the partner first, and would leave the set without a primary."""
+    """Draw each partner to a replica. The scheduler places the partner first, and may leave no node for a primary."""
     sets = {clone: name for name, clone in draft.configured.clones.items() if draft.configured.unique[name]}
-    colocations = (one for one in draft.plan.cib.constraints if isinstance(one, Colocation) and one.score >= INFINITY)
-    for need in (one for one in colocations if one.rsc in sets and one.rsc_role == PROMOTED):
-        partner = whole_of(draft.plan.cib, need.with_rsc)
-        peers = [peer for member in draft.configured.companions(sets[need.rsc]) for peer in draft.get_peers(member)]
-        if partner is None or isinstance(partner, Clone) or _has_primary(draft.plan.transition, peers):
-            continue
-        targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
-        if targets and targets.isdisjoint(_find_next_nodes(draft, {sets[need.rsc]})):
-            _try_replicas(draft, partner.id, peers, _PULL)
-            if not _has_primary(draft.plan.transition, peers):
-                _try_cordoned_nodes(draft, need.rsc, peers, targets)
-        elif targets and _has_complete_replicas(peers):
-            score = (
-                _TIE_BREAK if _can_follow(draft.plan.transition, draft.get_peers(sets[need.rsc]), targets) else _PULL
-            )
-            _try_replicas(draft, partner.id, peers, score)
+    for one in draft.plan.cib.constraints:
+        if isinstance(one, Colocation) and one.score >= INFINITY and one.rsc in sets and one.rsc_role == PROMOTED:
+            _move_partner(draft, one, sets[one.rsc])
+
+
+def _move_partner(draft: Draft, colocation: Colocation, primitive: str) -> None:
+    """Handle one mandatory colocation of a set's promoted role. primitive: the last member of that set."""
+    plan = draft.plan
+    partner = whole_of(plan.cib, colocation.with_rsc)
+    peers = draft.list_peers(draft.configured.companions(primitive))
+    if partner is None or isinstance(partner, Clone) or _has_primary(plan.transition, peers):
+        return
+    targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
+    if not targets:
+        return
+    if targets.isdisjoint(_find_next_nodes(draft, {primitive})):  # no instance would run beside the partner
+        _try_replicas(draft, partner.id, peers, _PULL)
+        if not _has_primary(plan.transition, peers):
+            _try_cordoned_nodes(draft, colocation.rsc, peers, targets)
+    elif _has_complete_replicas(peers):
+        can_follow = _can_follow(plan.transition, draft.get_peers(primitive), targets)
+        _try_replicas(draft, partner.id, peers, _TIE_BREAK if can_follow else _PULL)
 
 
 def _can_follow(transition: Transition, peers: Sequence[Peer], targets: Collection[str]) -> bool:
@@ -51,18 +58,21 @@ def _can_follow(transition: Transition, peers: Sequence[Peer], targets: Collecti
 
 
 def _has_complete_replicas(peers: Sequence[Peer]) -> bool:
+    """Return whether each instance with a promotion score has all data, and none has gone on alone."""
     scored = [peer for peer in peers if peer.score > 0]
     return all(peer.score >= FIT and not peer.attributes.get(f"{ALONE}{peer.instance}") for peer in scored)
 
 
 def _try_replicas(draft: Draft, partner: str, peers: Sequence[Peer], score: int) -> None:
+    """Draw the partner to each replica in turn, the best first. Keep the first trial with a primary and no new stop."""
     plan = draft.plan
-    for peer in sorted((peer for peer in peers if peer.score > 0 and not peer.lost), key=lambda peer: -peer.score):
+    candidates = [peer for peer in peers if peer.score > 0 and not peer.lost]
+    for peer in sorted(candidates, key=attrgetter("score"), reverse=True):
         pull = Location(f"role-partner-{partner}-on-{peer.node}", partner, node=peer.node, score=score)
         cib = replace(plan.cib, constraints=(*plan.cib.constraints, pull))
         transition = draft.schedule(cib)
         if _has_primary(transition, peers) and _find_stopped(transition) <= _find_stopped(plan.transition):
-            plan.cib, plan.transition = cib, transition
+            plan.adopt(cib, transition)
             return
 
 
@@ -75,18 +85,23 @@ def _try_cordoned_nodes(draft: Draft, clone: str, peers: Sequence[Peer], targets
 
 
 def _has_primary(transition: Transition, peers: Sequence[Peer]) -> bool:
-    """Whether the set has a primary after the transition."""
+    """Return whether the set has a primary after the transition."""
+    if has_task(transition, "promote", peers):
+        return True
     primaries = [peer for peer in peers if peer.role == PROMOTED and peer.score > 0 and not peer.lost]
-    return has_task(transition, "promote", peers) or (bool(primaries) and not has_task(transition, "demote", primaries))
+    return bool(primaries) and not has_task(transition, "demote", primaries)
 
 
 def _find_next_nodes(draft: Draft, primitives: Collection[str]) -> set[str]:
-    """Return the nodes where these run after the planned transition."""
+    """Return the nodes where these primitives run after the planned transition."""
     own = [action for action in draft.plan.transition.actions if base_of(action.resource) in primitives]
-    entries = ((entry, state.name) for state in draft.plan.records.member_states for entry in state.resources)
-    running = {(e.id, node) for e, node in entries if base_of(e.id) in primitives and history.is_active(e)}
-    running -= {(action.entry, action.node) for action in own if action.task == "stop"}
-    return {node for _, node in running} | {action.node for action in own if action.task == "start" and action.node}
+    stopped = {(action.entry, action.node) for action in own if action.task == "stop"}
+    nodes = {action.node for action in own if action.task == "start" and action.node}
+    for state in draft.plan.records.member_states:
+        for entry in state.resources:
+            if base_of(entry.id) in primitives and history.is_active(entry) and (entry.id, state.name) not in stopped:
+                nodes.add(state.name)
+    return nodes
 
 
 def _find_stopped(transition: Transition) -> set[str]:

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import chain
 
 from hamgr.api.part_names import NO_NAMES, Names
 from hamgr.cib import history
@@ -29,7 +30,7 @@ from hamgr.resources.executor.sets import (
     Peer,
     is_in_step,
 )
-from hamgr.resources.planner.actions import has_task
+from hamgr.resources.planner.actions import has_task, list_actions
 from hamgr.resources.planner.admission.replacements import find_starts_to_check, identify_check
 from hamgr.resources.planner.draft import Draft
 from hamgr.resources.planner.replication.primary import find_resting_sets
@@ -41,10 +42,11 @@ _ROLLING = "rolling-restart"
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """What happens to a set whose instances are to be restarted.
+    """The next step of a set's rolling restart.
 
-    kept: numbers whose restart waits. leaves: the instance that the promoted role is taken from; empty: it stays.
-    why: for people, where nothing is done at all for now.
+    kept: the numbers of the instances whose restart waits.
+    leaves: the instance that must give up the promoted role, or "" if the role stays.
+    why: the reason for people, if no instance is restarted for now.
     """
 
     kept: frozenset[int] = frozenset()
@@ -62,38 +64,46 @@ def choose_turn(
     ended: Collection[int] = (),
     names: Names = NO_NAMES,
 ) -> Turn:
-    """Whose turn it is. peers: all instances of the set; a replica is relied on while it serves reads, or,
-    where its agent says nothing of that, has a promotion score.
+    """Decide which instance of a set restarts next.
 
-    One that nobody relies on is restarted at once; another one only while all are relied on, and those that have had
-    their turn are in step. promotes: the instance that is about to be promoted, which comes first; empty: none is.
-    refused: whether one has refused that. missing: numbers of those that run nowhere and should: they are waited for.
-    ended: numbers of those that are stopped for another reason now, a failure say: it is their turn, as it stays that
-    of one which is half stopped.
+    The set "relies on" a replica that serves reads or, if its agent does not report that, has a promotion score. Any
+    other replica restarts at once. A replica that the set relies on restarts only while the set relies on all of them,
+    and those that have been restarted are in sync.
+
+    restarting: the numbers of the instances that need a restart. peers: all instances of the set.
+    promotes: the instance that is about to be promoted, or "". That promotion comes first.
+    refused: whether an instance has refused its promotion.
+    missing: the numbers of the instances that should run, but run nowhere. The restart waits for them.
+    ended: the numbers of the instances that now stop for another reason, such as a failure. That counts as their turn.
+        A half-stopped instance keeps its turn too.
     """
     known = tuple(peers)
     running = [peer for peer in known if peer.role in (PROMOTED, UNPROMOTED) and not peer.lost]
     promoted = next((peer for peer in running if peer.role == PROMOTED), None)
-    due = frozenset(restarting).difference(ended, (peer.number for peer in known if peer.role == STOPPED))
+    stopped = [peer.number for peer in known if peer.role == STOPPED]
+    due = frozenset(restarting).difference(ended, stopped)
     if any(peer.number in ended for peer in running):
         return _wait_for_stop(due, running, promoted, ended)
     if promoted is None and promotes:
         return _wait_for_promotion(due, running, promotes, refused=refused)
     if len(running) < 2 and not missing:  # a single instance has nobody to wait for
         return Turn()
-    if promoted is not None and promoted.untended:  # nobody would follow again
+    if promoted is not None and promoted.untended:  # a restarted replica would not follow it again
         return Turn(due, why=f"no instance is restarted until hamgr can manage {names.of(promoted.instance)}")
-    if turn := _choose_replica(due, known, running, missing, names):
+    turn = _choose_replica(due, known, running, missing, names)
+    if turn is not None:
         return turn
+    if promoted is None:
+        return Turn()
     # Only the primary is left, and it hands its role over first.
-    return Turn(due, leaves=promoted.instance) if promoted is not None else Turn()
+    return Turn(due, leaves=promoted.instance)
 
 
 def _wait_for_stop(
     due: frozenset[int], running: Collection[Peer], promoted: Peer | None, ended: Collection[int]
 ) -> Turn:
     """Keep the instances that the set needs while another one is stopped."""
-    may_succeed = promoted is None or promoted.number in ended  # then also one that lags is needed
+    may_succeed = promoted is None or promoted.number in ended  # then a lagging replica is needed too
     needed = (peer for peer in running if _is_relied_on(peer) or (may_succeed and peer.score > 0))
     return Turn(due.intersection(peer.number for peer in needed))
 
@@ -101,11 +111,13 @@ def _wait_for_stop(
 def _wait_for_promotion(due: frozenset[int], running: Collection[Peer], promotes: str, *, refused: bool) -> Turn:
     """Keep the instances that could be promoted, and steer the role to one that needs no restart."""
     able = due.intersection(peer.number for peer in running if peer.score > 0 or _is_relied_on(peer))
+    if not able:
+        return Turn()
     # A primary that was demoted for its restart still has the best score, and would only have to be demoted again.
-    heirs = (peer for peer in running if peer.number not in due and peer.score > 0)
-    has_heir = not refused and any(map(_is_relied_on, heirs))
-    leaves = promotes if has_heir and number_of(promotes) in able else ""
-    return Turn(able, leaves, "an instance is promoted before others are restarted" if able else "")
+    successors = (peer for peer in running if peer.number not in due and peer.score > 0)
+    has_successor = not refused and any(map(_is_relied_on, successors))
+    leaves = promotes if has_successor and number_of(promotes) in able else ""
+    return Turn(able, leaves, "an instance is promoted before others are restarted")
 
 
 def _choose_replica(
@@ -114,67 +126,88 @@ def _choose_replica(
     """Restart one replica, or wait for one. Return None if all replicas are done and in step."""
     replicas = [peer for peer in running if peer.role == UNPROMOTED]
     behind = {peer.number for peer in replicas if not _is_relied_on(peer)} | set(missing)
-    silent = {peer.number for peer in replicas if peer.score <= 0}
+    unscored = {peer.number for peer in replicas if peer.score <= 0}
     candidates = due.intersection(peer.number for peer in replicas)
-    first = min(candidates, key=lambda n: (n not in behind, n not in silent, n), default=None)
-    if first in behind:  # nobody relies on it, so its restart costs nothing
+
+    def rank(number: int) -> tuple[bool, bool, int]:
+        """Replicas that are behind come first, then those without a score, then the lowest number."""
+        return number not in behind, number not in unscored, number
+
+    first = min(candidates, key=rank, default=None)
+    if first in behind:  # the set does not rely on it, so its restart costs nothing
         return Turn(due - {first})
-    # One that has just been restarted serves reads before it acknowledges anything: writes would wait without the next.
+    # A replica that has just been restarted serves reads before it acknowledges writes. If the next one stopped in
+    # that time, writes would wait.
     restarted = (peer for peer in replicas if peer.number not in due)
     behind |= {peer.number for peer in restarted if not is_in_step(peer.instance, peer.attributes)}
-    behind |= silent - due
+    behind |= unscored - due
     if behind:
         return Turn(due, why=_explain_wait(behind, known, running, names))
-    return None if first is None else Turn(due - {first})
+    if first is None:
+        return None
+    return Turn(due - {first})
 
 
 def _explain_wait(behind: Collection[int], known: Iterable[Peer], running: Iterable[Peer], names: Names) -> str:
     awaited = ", ".join(dict.fromkeys(names.of(peer.instance) for peer in known if peer.number in behind))
-    risks = (peer.attributes.get(f"{UNSAFE}{peer.instance}") for peer in running if peer.number in behind)
-    if risk := next(filter(None, risks), ""):
-        return f"the next restart waits for {awaited}: {risk}"
+    for peer in running:
+        risk = peer.attributes.get(f"{UNSAFE}{peer.instance}")
+        if risk and peer.number in behind:
+            return f"the next restart waits for {awaited}: {risk}"
     return f"{awaited} must replicate again before the next instance is restarted"
 
 
 def _is_relied_on(peer: Peer) -> bool:
-    """Also one that has just missed an answer, and has no score until the next: it still serves reads."""
+    """Return whether a replica serves reads. It may do so without a score, after it has just missed an answer."""
     code = read_reads_code(peer.instance, peer.attributes)
-    return peer.score > 0 if code is ReadsCode.UNKNOWN else code is not ReadsCode.UNFIT
+    if code is ReadsCode.UNKNOWN:
+        return peer.score > 0
+    return code is not ReadsCode.UNFIT
 
 
 def restart_one_at_a_time(draft: Draft) -> None:
     """Defer all restarts of each set but one."""
-    plan, turns = draft.plan, _choose_turns(draft)
-    if not any(one.kept for one, _ in turns.values()):
+    plan = draft.plan
+    turns = _choose_turns(draft)
+    if not any(turn.kept for turn, _ in turns.values()):
         return
     starts = tuple(find_starts_to_check(draft))
-    chosen = {name: _check_before_switchover(draft, one, starts) for name, (one, _) in turns.items()}
+    chosen = {}
+    for name, (turn, _) in turns.items():
+        chosen[name] = _check_before_switchover(draft, turn, starts)
     cib, transition = draft.try_directives(_list_directives(draft, chosen))
-    for name, (one, due) in turns.items():
-        if chosen[name].leaves and not _hands_over(transition, draft.get_peers(name), due):
-            chosen[name] = _without_heir(one, plan.cib, draft.get_peers(name), draft.names)
+    for name, (turn, stopping) in turns.items():
+        peers = draft.get_peers(name)
+        if chosen[name].leaves and not _hands_over(transition, peers, stopping):
+            chosen[name] = _choose_turn_without_successor(turn, plan.cib, peers, draft.names)
             cib, transition = draft.try_directives(_list_directives(draft, chosen))
-    deferred = {one.resource for one in cib.directives if isinstance(one, DeferRestart)}
+
+    deferred = {directive.resource for directive in cib.directives if isinstance(directive, DeferRestart)}
     plan.later_restarts = tuple(line for line in plan.transition.summary if line.resource in deferred)
     plan.later_starts = tuple(start for start in starts if start.resource in deferred)
-    plan.postponed += tuple(
-        Wait(_ROLLING, n, "restart", "", one.why) for n, one in chosen.items() if one.why and one.kept
-    )
-    plan.cib, plan.transition, plan.poll = cib, transition, plan.poll or bool(deferred)
+    for name, turn in chosen.items():
+        if turn.why and turn.kept:
+            plan.postponed += (Wait(_ROLLING, name, "restart", "", turn.why),)
+    plan.adopt(cib, transition)
+    if deferred:
+        plan.poll = True
 
 
-def _check_before_switchover(draft: Draft, one: Turn, starts: Iterable[GraphAction]) -> Turn:
+def _check_before_switchover(draft: Draft, turn: Turn, starts: Iterable[GraphAction]) -> Turn:
     """Keep the primary if its next start is refused: a switchover would disconnect its clients for nothing."""
-    plan, peers = draft.plan, draft.get_peers(base_of(one.leaves))
-    others = [peer for peer in peers if peer.instance != one.leaves]
-    is_primary = any(peer.instance == one.leaves and peer.role == PROMOTED for peer in peers)
-    if not is_primary or has_task(plan.transition, "promote", others):  # a cordon or a request moves the role anyway
-        return one
-    own = tuple(start for start in starts if start.resource in draft.configured.companions(one.leaves))
+    plan = draft.plan
+    peers = draft.get_peers(base_of(turn.leaves))
+    if not any(peer.instance == turn.leaves and peer.role == PROMOTED for peer in peers):
+        return turn
+    others = [peer for peer in peers if peer.instance != turn.leaves]
+    if has_task(plan.transition, "promote", others):  # a cordon or a request moves the role anyway
+        return turn
+    own = tuple(start for start in starts if start.resource in draft.configured.companions(turn.leaves))
     plan.starts_after_switchover += own
     plan.checks += own
-    is_refused = any(draft.activity.start_checks.get(identify_check(start)) for start in own)
-    return Turn(one.kept) if is_refused else one
+    if any(draft.activity.start_checks.get(identify_check(start)) for start in own):
+        return Turn(turn.kept)
+    return turn
 
 
 def _is_in_maintenance(cib: Cib, name: str) -> bool:
@@ -183,141 +216,189 @@ def _is_in_maintenance(cib: Cib, name: str) -> bool:
 
 def _choose_turns(draft: Draft) -> dict[str, tuple[Turn, set[int]]]:
     """Return the turn of each set that has restarts, with the numbers of all its instances that must stop."""
-    cib, transition, configured, peers_of = draft.plan.cib, draft.plan.transition, draft.configured, draft.get_peers
-    resting = find_resting_sets(draft)
-    by_clone: dict[str, set[int]] = defaultdict(set)
-    ended: dict[str, set[int]] = defaultdict(set)
-    masters = ((name, peer) for name in resting for peer in peers_of(name) if peer.role == PROMOTED and not peer.lost)
-    staying = {(configured.clones.get(name), peer.number) for name, peer in masters}
-    for line in transition.summary:
-        name, number = base_of(line.resource), number_of(line.resource)
-        if number is None or not configured.unique.get(name):
-            continue
-        if line.action == "restart":
-            by_clone[configured.clones[name]].add(number)  # by any member: what stands on a disk restarts with it
-        goes = line.action in ("move", "stop") and (configured.clones[name], number) not in staying
-        if (goes or line.action == "recover") and not line.blocked:
-            ended[configured.clones[name]].add(number)
-    restarting = {_find_scored_member(configured, clone, peers_of): numbers for clone, numbers in by_clone.items()}
-    promoting = {base_of(action.resource): action.resource for action in transition.actions if action.task == "promote"}
-    peers = {name: tuple(peers_of(name)) for name in restarting}
-    missing, turns = _find_missing_instances(draft, peers), {}
+    configured = draft.configured
+    staying = _find_resting_primaries(draft)
+    by_clone, ended = _find_restarts_and_stops(draft, staying)
+    restarting = {}
+    for clone, numbers in by_clone.items():
+        restarting[_find_scored_member(configured, clone, draft.get_peers)] = numbers
+    promoting = {base_of(action.resource): action.resource for action in list_actions(draft.plan.transition, "promote")}
+    peers = {name: draft.get_peers(name) for name in restarting}
+    missing = _find_missing_instances(draft, peers)
+    turns = {}
     for name, numbers in restarting.items():
-        stopping, refused = ended[configured.clones[name]], name in draft.activity.refused
-        one = choose_turn(
+        clone = configured.clones[name]
+        turn = choose_turn(
             numbers,
             peers[name],
             promotes=promoting.get(name, ""),
-            refused=refused,
+            refused=name in draft.activity.refused,
             names=draft.names,
             missing=missing[name],
-            ended=stopping,
+            ended=ended[clone],
         )
-        one = _unless_bound(one, peers[name], partial(unmanaged_with_master, cib, draft.snapshot.now), draft.names)
-        one = _unless_awaited(one, peers[name], numbers - stopping, partial(_is_in_maintenance, cib), draft.names)
-        if one.leaves and (configured.clones[name], number_of(one.leaves)) in staying:
-            one = Turn(
-                one.kept, why=f"{draft.names.of(one.leaves)} has refused to be demoted, and is asked again later"
-            )
-        turns[name] = one, numbers | stopping
+        turn = _keep_primary_with_unmanaged(draft, turn, peers[name])
+        turn = _keep_last_replica(draft, turn, peers[name], numbers - ended[clone])
+        if turn.leaves and (clone, number_of(turn.leaves)) in staying:
+            why = f"{draft.names.of(turn.leaves)} has refused to be demoted, and is asked again later"
+            turn = Turn(turn.kept, why=why)
+        turns[name] = turn, numbers | ended[clone]
     return turns
 
 
+def _find_resting_primaries(draft: Draft) -> set[tuple[str | None, int]]:
+    """Return the clone and the number of each primary that has refused its demotion, and is not asked again yet."""
+    found = set()
+    for name in find_resting_sets(draft):
+        for peer in draft.get_peers(name):
+            if peer.role == PROMOTED and not peer.lost:
+                found.add((draft.configured.clones.get(name), peer.number))
+    return found
+
+
+def _find_restarts_and_stops(
+    draft: Draft, staying: Collection[tuple[str | None, int]]
+) -> tuple[dict[str, set[int]], dict[str, set[int]]]:
+    """Return, by clone, the numbers of the instances that the plan restarts, and of those that it stops otherwise."""
+    restarts: dict[str, set[int]] = defaultdict(set)
+    stops: dict[str, set[int]] = defaultdict(set)
+    for line in draft.plan.transition.summary:
+        name = base_of(line.resource)
+        number = number_of(line.resource)
+        if number is None or not draft.configured.unique.get(name):
+            continue
+        clone = draft.configured.clones[name]
+        if line.action == "restart":
+            restarts[clone].add(number)  # any member counts, because a database restarts with its disk
+        leaves_node = line.action in ("move", "stop") and (clone, number) not in staying
+        if (leaves_node or line.action == "recover") and not line.blocked:
+            stops[clone].add(number)
+    return restarts, stops
+
+
 def unmanaged_with_master(cib: Cib, now: int, master: Peer) -> str:
-    """Something unmanaged that would be parted from what it belongs with if the role moved; empty: nothing."""
-    here = [name for name, node in unmanaged(cib, now) if node == master.node]
-    together = with_master_of(cib, base_of(master.instance)) if here else ()
-    return next((name for name in here if name in together), "")
+    """Return an unmanaged resource that must stay with the primary, and could not follow a switchover; or ""."""
+    on_its_node = [name for name, node in unmanaged(cib, now) if node == master.node]
+    if not on_its_node:
+        return ""
+    colocated = with_master_of(cib, base_of(master.instance))
+    return next((name for name in on_its_node if name in colocated), "")
 
 
 def unwatched_master(peers: Iterable[Peer], in_maintenance: Callable[[str], bool]) -> tuple[Peer | None, list[Peer]]:
-    """A master in maintenance, and the replicas of which it needs one: only its monitor lets it go on alone."""
+    """Return a primary whose node is in maintenance, and its replicas; or (None, []).
+
+    That primary needs one of the replicas: only its monitor lets it go on alone, and maintenance has stopped that.
+    """
     able = [peer for peer in peers if peer.score > 0 and not peer.lost]
-    for master in (peer for peer in able if peer.role == PROMOTED and in_maintenance(peer.node)):
-        if not master.attributes.get(f"{ALONE}{master.instance}"):
-            return master, [peer for peer in able if peer.role == UNPROMOTED]
+    for peer in able:
+        if peer.role == PROMOTED and in_maintenance(peer.node) and not peer.attributes.get(f"{ALONE}{peer.instance}"):
+            return peer, [replica for replica in able if replica.role == UNPROMOTED]
     return None, []
 
 
-def _unless_awaited(
-    one: Turn, peers: Iterable[Peer], due: Collection[int], in_maintenance: Callable[[str], bool], names: Names
-) -> Turn:
-    """The last replica of such a master is not restarted. due: the numbers of those that are to be."""
-    master, replicas = unwatched_master(peers, in_maintenance)
-    if master is None or len(replicas) != 1 or replicas[0].number not in due:
-        return one
-    replica = names.of(replicas[0].instance)
-    why = f"{replica} is restarted once the maintenance of {master.node} is over: writes would wait"
-    return Turn(one.kept | {replicas[0].number}, why=why)
+def _keep_last_replica(draft: Draft, turn: Turn, peers: Iterable[Peer], due: Collection[int]) -> Turn:
+    """Defer the restart of the only replica of a primary in maintenance. due: the numbers that need a restart."""
+    primary, replicas = unwatched_master(peers, partial(_is_in_maintenance, draft.plan.cib))
+    if primary is None or len(replicas) != 1 or replicas[0].number not in due:
+        return turn
+    replica = draft.names.of(replicas[0].instance)
+    why = f"{replica} is restarted once the maintenance of {primary.node} is over: writes would wait"
+    return Turn(turn.kept | {replicas[0].number}, why=why)
 
 
-def _unless_bound(one: Turn, peers: Iterable[Peer], unmanaged_with: Callable[[Peer], str], names: Names) -> Turn:
-    """The master is not taken from an unmanaged Service: its clients would not be sent on."""
-    for master in (peer for peer in peers if peer.instance == one.leaves and peer.role == PROMOTED):
-        if name := unmanaged_with(master):
-            return Turn(one.kept, why=f"{names.of(one.leaves)} is restarted once {names.of(name)} is managed again")
-    return one
+def _keep_primary_with_unmanaged(draft: Draft, turn: Turn, peers: Iterable[Peer]) -> Turn:
+    """Defer the switchover while the primary's Service is unmanaged, because its clients would not be redirected."""
+    names = draft.names
+    for peer in peers:
+        if peer.instance != turn.leaves or peer.role != PROMOTED:
+            continue
+        name = unmanaged_with_master(draft.plan.cib, draft.snapshot.now, peer)
+        if name:
+            return Turn(turn.kept, why=f"{names.of(turn.leaves)} is restarted once {names.of(name)} is managed again")
+    return turn
 
 
 def _hands_over(transition: Transition, peers: Collection[Peer], due: Collection[int]) -> bool:
-    """Whether an instance is promoted, and none is stopped for that. Constraints may keep the role from all others, or
-    have instances change places for it. due: stopped in any case."""
+    """Return whether the transition promotes an instance, and stops none for that. due: those that stop in any case.
+
+    Constraints may keep the role from all other instances, or make instances swap nodes for it.
+    """
     others = (peer for peer in peers if peer.number not in due)
     return has_task(transition, "promote", peers) and not has_task(transition, "stop", others)
 
 
-def _without_heir(one: Turn, cib: Cib, peers: Iterable[Peer], names: Names) -> Turn:
-    """The master is restarted where it is, unless another instance is only left alone for a while."""
-    for peer in (each for each in peers if each.node and each.instance != one.leaves):
+def _choose_turn_without_successor(turn: Turn, cib: Cib, peers: Iterable[Peer], names: Names) -> Turn:
+    """Restart the primary in place, unless a replica is only unavailable for a while: in maintenance, or failed."""
+    for peer in peers:
+        if not peer.node or peer.instance == turn.leaves:
+            continue
         if _is_in_maintenance(cib, peer.node) or history.awaits_stop(history.node_state(cib, peer.node), peer.instance):
-            why = f"{names.of(one.leaves)} is restarted once {names.briefly(peer.instance)} can be managed again"
-            return Turn(one.kept, why=why)
-    return Turn(one.kept - {number_of(one.leaves)})
+            why = f"{names.of(turn.leaves)} is restarted once {names.briefly(peer.instance)} can be managed again"
+            return Turn(turn.kept, why=why)
+    return Turn(turn.kept - {number_of(turn.leaves)})
 
 
 def _list_directives(draft: Draft, turns: Mapping[str, Turn]) -> list[Directive]:
-    instances = (f"{name}:{number}" for name, one in turns.items() for number in one.kept)
-    kept = {member for instance in instances for member in draft.configured.companions(instance)}
-    starts = (action for action in draft.plan.transition.actions if action.task == "start" and action.resource in kept)
-    leaving = (peer for name, one in turns.items() for peer in draft.get_peers(name) if peer.instance == one.leaves)
-    return [
-        *(DeferRestart(start.resource, start.node, _ROLLING) for start in starts),
-        *(ForbidPromotion(peer.instance, peer.node, _ROLLING) for peer in leaving),
-    ]
+    """Return the directives that defer the kept instances' restarts, and take the role from the leaving primaries."""
+    kept: set[str] = set()
+    forbidden = []
+    for name, turn in turns.items():
+        for number in turn.kept:
+            kept.update(draft.configured.companions(f"{name}:{number}"))
+        for peer in draft.get_peers(name):
+            if peer.instance == turn.leaves:
+                forbidden.append(ForbidPromotion(peer.instance, peer.node, _ROLLING))
+    starts = list_actions(draft.plan.transition, "start")
+    deferred = [DeferRestart(start.resource, start.node, _ROLLING) for start in starts if start.resource in kept]
+    return [*deferred, *forbidden]
 
 
 def _find_scored_member(configured: Configured, clone: str, peers_of: Callable[[str], Iterable[Peer]]) -> str:
-    """The member of a clone's instances that says how they fare: the database, not the disk below it, which has no
-    promotion scores. Without any scores the last one, since it stands on all others."""
-    members = [name for name, its in configured.clones.items() if its == clone]
-    return next((name for name in reversed(members) if any(peer.score for peer in peers_of(name))), members[-1])
+    """Return the member that reports the health of a clone's instances: the database, since a disk has no scores.
+
+    If no member has a score, return the last one, which depends on all others.
+    """
+    members = [name for name, parent in configured.clones.items() if parent == clone]
+    for name in reversed(members):
+        if any(peer.score for peer in peers_of(name)):
+            return name
+    return members[-1]
 
 
 def _find_missing_instances(draft: Draft, peers: Mapping[str, Collection[Peer]]) -> Mapping[str, frozenset[int]]:
-    """The numbers of each set's instances that run nowhere, though they should.
+    """Return the numbers of each set's instances that should run, but run nowhere.
 
-    The scheduler would start them but for a failure, a node that is down, or a missing object such as a claim. One that
-    is disabled or banned, or has no place while nodes are in standby, is missed by nobody.
+    The scheduler would start them but for a failure, a node that is down, or a missing object such as a claim. An
+    instance does not count if it is disabled or banned, or has no place while nodes are in standby.
     """
     found: dict[str, frozenset[int]] = dict.fromkeys(peers, frozenset())
-    running = {peer.instance for known in peers.values() for peer in known if peer.node and not peer.lost}
-    away = {peer.instance for known in peers.values() for peer in known} - running
-    if not away:
+    all_peers = list(chain.from_iterable(peers.values()))
+    running = {peer.instance for peer in all_peers if peer.node and not peer.lost}
+    down = {peer.instance for peer in all_peers} - running
+    if not down:
         return found
-    parts = {member for instance in away for member in draft.configured.companions(instance)}
-    cib, waits = draft.plan.cib, (rule for rule in draft.plan.records.rules if rule.code == WAITS)
-    bans = {replace(rule, node=node.name).id for rule in waits for node in cib.nodes}
-    constraints = tuple(one for one in cib.constraints if one.id not in bans)
-    states = tuple(_as_sound(state, parts) for state in cib.node_states)
-    sound = draft.schedule(replace(cib, constraints=constraints, node_states=states))
-    for action in sound.actions:
-        if action.task == "start" and action.resource in away:
-            found[base_of(action.resource)] |= {number_of(action.resource) or 0}
+    for start in list_actions(draft.schedule(_remove_obstacles(draft, down)), "start"):
+        if start.resource in down:
+            found[base_of(start.resource)] |= {number_of(start.resource) or 0}
     return found
 
 
-def _as_sound(state: NodeState, resources: Iterable[str]) -> NodeState:
-    """A node's state in which it is up, and none of these resources has ever failed there."""
+def _remove_obstacles(draft: Draft, instances: Iterable[str]) -> Cib:
+    """Return the plan's CIB with all nodes up, no waits for missing objects, and no failures of these instances."""
+    cib = draft.plan.cib
+    members = {member for instance in instances for member in draft.configured.companions(instance)}
+    wait_bans: set[str] = set()
+    for rule in draft.plan.records.rules:
+        if rule.code == WAITS:
+            wait_bans.update(replace(rule, node=node.name).id for node in cib.nodes)
+    constraints = tuple(constraint for constraint in cib.constraints if constraint.id not in wait_bans)
+    states = tuple(_assume_healthy(state, members) for state in cib.node_states)
+    return replace(cib, constraints=constraints, node_states=states)
+
+
+def _assume_healthy(state: NodeState, resources: Iterable[str]) -> NodeState:
+    """Return the node's state as if it were up, and none of these resources had ever failed there."""
     if not state.in_ccm:
         return history.member_up(NodeState(state.name, state.id))
     for resource in resources:

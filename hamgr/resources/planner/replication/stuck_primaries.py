@@ -8,40 +8,51 @@ from hamgr.cib import history
 from hamgr.cib.directives import ForbidPromotion
 from hamgr.cib.instances import base_of
 from hamgr.cib.local_agents import is_local
+from hamgr.resources.planner.actions import find_fenced_nodes, list_actions
 from hamgr.resources.planner.draft import Draft
 from hamgr.resources.present import present
 
 
 def forbid_promotion_beside_stuck_primary(draft: Draft) -> None:
+    """Forbid all other promotions in each clone that would exceed its `promoted-max` because of a stuck primary."""
     plan = draft.plan
-    names = set(draft.configured.clones)
-    # A forbidden promotion can move the role of a colocated clone, so each new answer is checked again.
-    while name := next((each for each in sorted(names) if _has_too_many_primaries(draft, each)), None):
+    names = sorted(draft.configured.clones)
+    while True:  # a forbidden promotion can move the role of a colocated clone, so each new answer is checked again
+        name = next((each for each in names if _has_too_many_primaries(draft, each)), None)
+        if name is None:
+            return
         names.remove(name)
         instances = [each for each in draft.configured.primitives if base_of(each) == name]
-        others = {(each, node.name) for each in instances for node in plan.cib.nodes} - _find_staying(draft, name)
-        directives = (ForbidPromotion(each, node, "primary-blocked") for each, node in sorted(others))
+        everywhere = {(instance, node.name) for instance in instances for node in plan.cib.nodes}
+        others = everywhere - _find_stuck_primaries(draft, name)
+        directives = (ForbidPromotion(instance, node, "primary-blocked") for instance, node in sorted(others))
         plan.cib, plan.transition = draft.try_directives(directives)
 
 
 def _has_too_many_primaries(draft: Draft, primitive: str) -> bool:
     actions = draft.plan.transition.actions
     promoted = {(a.entry, a.node) for a in actions if a.task == "promote" and base_of(a.resource) == primitive}
-    if not promoted or not (staying := _find_staying(draft, primitive)):
+    if not promoted:
+        return False
+    stuck = _find_stuck_primaries(draft, primitive)
+    if not stuck:
         return False
     clone = present(draft.plan.cib, draft.snapshot.now).by_id[draft.configured.clones[primitive]].clone
-    return clone is not None and len(promoted | staying) > clone.promoted_max
+    return clone is not None and len(promoted | stuck) > clone.promoted_max
 
 
-def _find_staying(draft: Draft, primitive: str) -> set[tuple[str, str]]:
+def _find_stuck_primaries(draft: Draft, primitive: str) -> set[tuple[str, str]]:
     """Return the instance and node of each possible primary that the plan does not demote, stop or fence."""
-    actions = draft.plan.transition.actions
-    fenced = {action.node for action in actions if action.task == "stonith"}
-    possible = {
-        (entry.id, state.name)
-        for state in draft.plan.records.member_states
-        for entry in state.resources
-        if state.name not in fenced and base_of(entry.id) == primitive and history.may_be_promoted(entry)
-        if is_local(entry.agent) or history.has_failed_stop(entry)  # `primary` has the other rules for sets of pods
-    }
-    return possible - {(action.entry, action.node) for action in actions if action.task in ("demote", "stop")}
+    transition = draft.plan.transition
+    fenced = find_fenced_nodes(transition)
+    possible = set()
+    for state in draft.plan.records.member_states:
+        if state.name in fenced:
+            continue
+        for entry in state.resources:
+            if base_of(entry.id) != primitive or not history.may_be_promoted(entry):
+                continue
+            if is_local(entry.agent) or history.has_failed_stop(entry):  # `primary.py` covers the other sets of pods
+                possible.add((entry.id, state.name))
+    ended = {(action.entry, action.node) for action in list_actions(transition, "demote", "stop")}
+    return possible - ended
