@@ -9,8 +9,8 @@ from hamgr.resources.planner.snapshot import Snapshot
 from hamgr.resources.planner.stages import plan
 from hamgr.threads.apart import Submit
 
-_PATIENCE_S = 3.0  # for which a decision may be put off by questions that keep changing
-_HANGS_S = 15.0  # after which an answer is taken not to come
+_PATIENCE_S = 3.0  # if the snapshot keeps changing for this long, the control thread plans by itself
+_HANGS_S = 15.0  # after this long, the background thread counts as hung
 
 
 class BackgroundPlanner:
@@ -27,20 +27,28 @@ class BackgroundPlanner:
 
     @property
     def awaited(self) -> bool:
-        """Whether a round has ended without the plan that it asked for."""
+        """Whether a plan was requested, and has been neither taken nor forgotten."""
         return self._job is not None
 
     @property
     def pending(self) -> bool:
-        """Whether that plan is still being made."""
-        return self._job is not None and not self._job[1].done() and self._clock() - self._began < _HANGS_S
+        """Whether the background thread is still working on that plan, and does not count as hung."""
+        if self._job is None:
+            return False
+        _, future = self._job
+        return not future.done() and self._clock() - self._began < _HANGS_S
 
     def poll(self, snapshot: Snapshot) -> Plan | None:
         """Return the plan, or None if it is not ready. Raises what `plan` raises."""
+        future = None
         if self._job is None:
             self._began = self._clock()
-        future = self._job[1] if self._job is not None and self._job[0] == snapshot else None
-        if self._clock() - self._began >= (_PATIENCE_S if future is None else _HANGS_S):
+        else:
+            planned_snapshot, planned_future = self._job
+            if planned_snapshot == snapshot:
+                future = planned_future
+        limit_s = _PATIENCE_S if future is None else _HANGS_S
+        if self._clock() - self._began >= limit_s:
             return plan(snapshot)  # a loop that hangs here loses the lead, as it should
         if future is None:
             future = self._submit(partial(plan, snapshot))
@@ -48,5 +56,5 @@ class BackgroundPlanner:
         return future.result() if future.done() else None
 
     def forget(self) -> None:
-        """The plan was taken, or is no longer wanted."""
+        """Drop the requested plan, because it was taken or is no longer wanted."""
         self._job = None

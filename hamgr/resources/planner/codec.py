@@ -1,7 +1,7 @@
 """Converts snapshots and their parts to JSON values and back.
 
-pydantic checks the types. It cannot choose the classes: the released form names each in a `$type` key, which is no
-field of the dataclass, and which alone tells apart the directives that have equal fields.
+pydantic checks the types, but it cannot choose the classes. The stored form names each class in a `$type` key. That key
+is not a field of the dataclass, and nothing else tells apart two directives that have the same fields.
 """
 
 import base64
@@ -29,15 +29,22 @@ _MOVED: dict[type, str] = {NodeFacts: "facts.NodeFacts"}  # a stored name must s
 
 
 def _name_class(cls: type) -> str:
-    return _MOVED.get(cls) or f"{cls.__module__.rpartition('.')[2]}.{cls.__name__}"
+    """Return the name that is stored for a class, such as "snapshot.Activity"."""
+    module = cls.__module__.rpartition(".")[2]
+    return _MOVED.get(cls) or f"{module}.{cls.__name__}"
 
 
-_CLASSES: dict[str, Any] = {
-    _name_class(each): each
-    for module in _MODULES
-    for each in vars(module).values()
-    if isinstance(each, type) and is_dataclass(each)
-}
+def _index_classes() -> dict[str, Any]:
+    """Return the dataclasses that a document may name, by their stored names."""
+    classes = {}
+    for module in _MODULES:
+        for member in vars(module).values():
+            if isinstance(member, type) and is_dataclass(member):
+                classes[_name_class(member)] = member
+    return classes
+
+
+_CLASSES = _index_classes()
 
 
 def encode(value: Any) -> Any:
@@ -55,7 +62,11 @@ def encode(value: Any) -> Any:
             return {TYPE: "configuration", "value": encode(value.cib)}
         case Mapping():
             return {key: encode(each) for key, each in value.items()}
-    given = {item.name: each for item in fields(value) if (each := getattr(value, item.name)) != item.default}
+    given = {}
+    for field in fields(value):
+        content = getattr(value, field.name)
+        if content != field.default:
+            given[field.name] = content
     return {TYPE: _name_class(type(value)), **encode(given)}
 
 
@@ -86,7 +97,8 @@ def _decode(document: Any) -> Any:
             return Configured.of(checked(_decode(document["value"])))
         case name:
             cls = _CLASSES[name]
-            return cls(**{item.name: _decode(document[item.name]) for item in fields(cls) if item.name in document})
+            given = {field.name: _decode(document[field.name]) for field in fields(cls) if field.name in document}
+            return cls(**given)
 
 
 def pack(value: Any) -> str:
@@ -97,6 +109,7 @@ def pack(value: Any) -> str:
 def unpack[T](text: str, expected: type[T]) -> T:
     """Read the result of `pack`. Raises ValueError."""
     try:
-        return decode(load_json(zlib.decompressobj().decompress(base64.b64decode(text), _MAX_UNPACKED)), expected)
+        unpacked = zlib.decompressobj().decompress(base64.b64decode(text), _MAX_UNPACKED)
+        return decode(load_json(unpacked), expected)
     except zlib.error as error:
         raise ValueError(f"malformed {expected.__name__.lower()}: {error}") from None

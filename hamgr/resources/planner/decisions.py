@@ -1,4 +1,4 @@
-"""A line of the scheduler's summary in words, as crm_simulate's Transition Summary says it."""
+"""Describes a line of the scheduler's summary: in words like crm_simulate's Transition Summary, or as JSON values."""
 
 from typing import Any
 
@@ -8,18 +8,22 @@ from hamgr.cluster.tree import whole_of
 
 
 def describe(line: SummaryLine) -> str:
-    """`Move mariadb (n1 -> n2)`, `Fence (reboot) n1: ...`."""
+    """Return the line in words, such as `Move mariadb (n1 -> n2)` or `Fence (reboot) n1 due to ...`."""
     why = f" due to {line.reason}" if line.reason else ""
     if line.task:
         return f"{line.task} {line.node}{why}"
     blocked = " (blocked)" if line.blocked else ""
-    return f"{line.action.capitalize():<10} {line.resource} ({_change(line)}){why}{blocked}"
+    return f"{line.action.capitalize():<10} {line.resource} ({_describe_change(line)}){why}{blocked}"
 
 
 def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
-    """The same for programs. whole: what the resource is a part of; copies: it is a clone, of which other instances may
-    serve; device: it stands for a fence device, and serves nobody. source, dest: where it is
-    before and afterwards; empty: nowhere."""
+    """Return the line as JSON values, for programs. Empty values are left out.
+
+    whole: the top-level resource that this one belongs to.
+    copies: that resource is a clone, so other instances may serve meanwhile.
+    device: the resource stands for a fence device, and serves no clients.
+    source, dest: its node before and after the change.
+    """
     if line.task:
         return {"action": "fence"}
     whole = whole_of(cib, line.resource)
@@ -27,7 +31,7 @@ def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
         return {"action": line.action, "device": True}
     source = "" if line.action == "start" else line.source or line.node or line.dest
     dest = "" if line.action == "stop" else line.dest or line.node or line.source
-    told = {
+    values = {
         "action": line.action,
         **part_of(whole, line.resource),
         "source": source,
@@ -36,16 +40,19 @@ def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
         "next_role": line.next_role,
         "blocked": line.blocked,
     }
-    return {name: value for name, value in told.items() if value}
+    return {name: value for name, value in values.items() if value}
 
 
 def part_of(whole: Resource | None, resource: str) -> dict[str, Any]:
-    """Of `facts`: whole and copies. whole: as `whole_of` has found it."""
+    """Return the keys `whole` and `copies` of `facts`. whole: the result of `whole_of` for this resource."""
     return {"whole": resource if whole is None else whole.id, "copies": isinstance(whole, Clone)}
 
 
-def _change(line: SummaryLine) -> str:
-    source = line.source or (line.node if line.action == "stop" else "")
+def _describe_change(line: SummaryLine) -> str:
+    """Return the role and node before and after, such as "n1 -> n2", or only one side if they do not differ."""
+    source = line.source
+    if not source and line.action == "stop":
+        source = line.node
     before = " ".join(part for part in (line.role, source) if part)
     after = " ".join(part for part in (line.next_role, line.dest) if part)
     if before and after and before != after:

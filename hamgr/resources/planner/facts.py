@@ -15,13 +15,17 @@ from hamgr.nodes.node_index import NodeFacts
 class ClaimFacts:
     access_modes: tuple[str, ...] = ()
     driver: str = ""
-    volume: Mapping[str, Any] = field(default_factory=dict)  # only the name and node affinity; empty without the latter
+    volume: Mapping[str, Any] = field(default_factory=dict)  # the name and node affinity; empty if it has no affinity
 
     @classmethod
     def of(cls, claim: Obj | None, pv: Obj | None) -> ClaimFacts:
-        affinity = ((pv or {}).get("spec") or {}).get("nodeAffinity")
-        volume = {"metadata": {"name": name_of(pv)}, "spec": {"nodeAffinity": affinity}} if pv and affinity else {}
-        return cls(tuple(access_modes(claim)), csi_source(pv or {}).get("driver", ""), _freeze(volume))
+        spec = (pv or {}).get("spec") or {}
+        affinity = spec.get("nodeAffinity")
+        volume = {}
+        if pv and affinity:
+            volume = {"metadata": {"name": name_of(pv)}, "spec": {"nodeAffinity": affinity}}
+        driver = csi_source(pv or {}).get("driver", "")
+        return cls(tuple(access_modes(claim)), driver, _freeze(volume))
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,14 +50,15 @@ class Served:
 
 
 def read_served(value: Any) -> Served | None:
-    """Return None if the history is malformed, or has no template that may start again."""
+    """Read an agent's template history. Return None if it is malformed, or has no template that may start again."""
     match value:
         case {"source": str(source), "served": {"spec": dict(spec)}} if not value.get("irreversible"):
-            claims = tuple((source.partition("/")[0], name) for name, _ in claims_among(listed_in(spec, "volumes")))
+            namespace = source.partition("/")[0]
+            claims = tuple((namespace, name) for name, _ in claims_among(listed_in(spec, "volumes")))
             selectors = {key: spec[key] for key in ("nodeSelector", "affinity") if isinstance(spec.get(key), dict)}
-            return Served(
-                source, _freeze(selectors), claims, bool(value.get("planned")), str(value.get("rejected") or "")
-            )
+            planned = bool(value.get("planned"))
+            rejected = str(value.get("rejected") or "")
+            return Served(source, _freeze(selectors), claims, planned, rejected)
     return None
 
 
@@ -62,9 +67,9 @@ class Facts:
     nodes: Mapping[str, NodeFacts] = field(default_factory=dict)
     workloads: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # by NAMESPACE/KIND/NAME, trimmed
     claims: Mapping[str, ClaimFacts] = field(default_factory=dict)  # by NAMESPACE/NAME
-    waits: Mapping[str, str] = field(default_factory=dict)  # instance: what its agent says that its start lacks
+    waits: Mapping[str, str] = field(default_factory=dict)  # by instance: what its agent waits for before a start
     served: Mapping[str, Served] = field(default_factory=dict)  # by instance
-    obstacles: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # instance: node: what other pods forbid
+    obstacles: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # by instance and node: why it is crowded
     rejections: tuple[Rejection, ...] = ()
 
 
@@ -85,4 +90,6 @@ def _freeze(value: Any) -> Any:
     """Return JSON with tuples for lists, as it comes back from the codec."""
     if isinstance(value, dict):
         return {key: _freeze(each) for key, each in value.items()}
-    return tuple(map(_freeze, value)) if isinstance(value, list) else value
+    if isinstance(value, list):
+        return tuple(map(_freeze, value))
+    return value

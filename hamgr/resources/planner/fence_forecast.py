@@ -1,7 +1,7 @@
-"""Which starts of a transition would wait for their own disks alone, and which for the end of a fence. Pure.
+"""Forecast which starts would wait only for their own disks, and which for the end of a fence. Pure.
 
-For `hamgr simulate`, by the rule that the leader goes by (`released`). Nobody asks Kubernetes here: the disks are those
-that the definitions and the records name, and the node's kubelet is taken to be dead.
+This is for `hamgr simulate`, and uses the leader's own rule from `released.py`. It does not ask Kubernetes: it takes
+the disks from the definitions and the records, and assumes that the node's kubelet is dead.
 """
 
 from collections import defaultdict
@@ -18,14 +18,16 @@ from hamgr.fencing.fence_levels import fencing_config
 from hamgr.fencing.fencer.level_table import LEVELS
 from hamgr.fencing.fencer.records import VolumeRef
 from hamgr.resources.fence_targets import claims, patterns
+from hamgr.resources.planner.actions import list_actions
 from hamgr.resources.released import proofs_needed, stops_before, waiting_for_it
 
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """A start on a node that waits for the fence of another.
+    """A start on one node that waits for the fence of another.
 
-    disks: those whose proofs let it begin, for people; none: it waits for the whole fence.
+    fence: the fenced node.
+    disks: the disks that must be proven detached first, in words. Empty if the start waits for the whole fence.
     """
 
     fence: str
@@ -35,61 +37,78 @@ class Wait:
 
 
 def waits(file: ClusterFile, cib: Cib, transition: Transition, now: int) -> Iterator[Wait]:
-    """Each start that is ordered after a fence, by fence. now: seconds since the epoch."""
-    for fence in (action for action in transition.actions if action.task == "stonith"):
+    """Yield each start that is ordered after a fence, fence by fence. now: seconds since the epoch."""
+    for fence in list_actions(transition, "stonith"):
         needed = {}
-        if _releases_early(file, cib, fence.node):
-            needed = proofs_needed(cib, file.agents, fence.node, _volumes(file, cib, fence.node, now))
+        if _proves_each_disk(file, cib, fence.node):
+            needed = proofs_needed(cib, file.agents, fence.node, _list_volumes(file, cib, fence.node, now))
         after = following(set(transition.edges) - stops_before(cib, transition, needed))
-        held = _held(transition, fence, after, needed)
-        for start in (a for a in transition.actions if a.id in held and _is_start(a)):
-            disks = () if None in held[start.id] else tuple(sorted(disk for disk in held[start.id] if disk))
-            yield Wait(fence.node, start.resource, start.node, disks)
+        awaited = _find_awaited_disks(transition, fence, after, needed)
+        for action in transition.actions:
+            if action.id not in awaited or not _is_start(action):
+                continue
+            disks = []
+            if None not in awaited[action.id]:
+                disks = sorted(disk for disk in awaited[action.id] if disk)
+            yield Wait(fence.node, action.resource, action.node, tuple(disks))
 
 
 def _is_start(action: GraphAction) -> bool:
-    """That of a fence device is no more than a record."""
+    """Return whether the action starts a resource. A fence device does not count: its start is only recorded."""
     is_device = action.agent is not None and action.agent.standard == "stonith"
     return (action.kind, action.task) == ("rsc", "start") and not is_device
 
 
-def _held(
+def _find_awaited_disks(
     transition: Transition,
     fence: GraphAction,
     after: Mapping[int, list[int]],
     needed: Mapping[str, frozenset[str]],
 ) -> dict[int, set[str | None]]:
-    """What each action after a fence waits for, itself or by what comes before it: disks, and None for all of it."""
+    """Return the disks that each action after the fence waits for, directly or through earlier actions.
+
+    None among them stands for the whole fence.
+    """
     resources = {action.id: action.resource for action in transition.actions}
-    early = set(waiting_for_it(transition, needed))
-    held: dict[int, set[str | None]] = defaultdict(set)
-    news: list[tuple[int, set[str | None]]] = [
-        (then, {*needed[resources[then]]} if then in early else {None}) for then in after[fence.id]
-    ]
-    while news:
-        action, awaited = news.pop()
-        if not awaited <= held[action]:
-            held[action] |= awaited
-            news += ((then, awaited) for then in after[action])
-    return held
+    released_early = set(waiting_for_it(transition, needed))
+    to_visit: list[tuple[int, set[str | None]]] = []
+    for action_id in after[fence.id]:
+        if action_id in released_early:
+            to_visit.append((action_id, set(needed[resources[action_id]])))
+        else:
+            to_visit.append((action_id, {None}))
+    awaited: dict[int, set[str | None]] = defaultdict(set)
+    while to_visit:
+        action_id, disks = to_visit.pop()
+        if not disks <= awaited[action_id]:
+            awaited[action_id] |= disks
+            to_visit += [(then, disks) for then in after[action_id]]
+    return awaited
 
 
-def _releases_early(file: ClusterFile, cib: Cib, node: str) -> bool:
-    """Whether the first level that can fence a dead node proves disks one by one."""
+def _proves_each_disk(file: ClusterFile, cib: Cib, node: str) -> bool:
+    """Return whether the first level that can fence a dead node proves its disks detached one by one."""
     attributes = next((attributes_of(each) for each in cib.nodes if each.name == node), {})
-    specs = (LEVELS[each.level] for each in fencing_config(file.fencing, {node: attributes})[0].levels_for(node))
-    return next((spec.proves_each_disk for spec in specs if spec.proves_each_disk or spec.proves_node_off), False)
+    config = fencing_config(file.fencing, {node: attributes})[0]
+    for level in config.levels_for(node):
+        spec = LEVELS[level.level]
+        if spec.proves_each_disk or spec.proves_node_off:
+            return spec.proves_each_disk
+    return False
 
 
-def _volumes(file: ClusterFile, cib: Cib, node: str, now: int) -> list[VolumeRef]:
-    """What a fence of the node would find, each called by its claim; the claims of a workload count as one."""
+def _list_volumes(file: ClusterFile, cib: Cib, node: str, now: int) -> list[VolumeRef]:
+    """Return the volumes that a fence of the node would find, named by claim. A workload's claims count as one."""
     users: dict[tuple[str, str], list[str]] = {claim: [] for claim in claims(cib, file.agents)}
-    lent = []
+    of_workloads = []
     for pod in patterns(cib, node, now):
         user = f"{pod.namespace}/{pod.name}"
-        for claim in Holdings(pod.namespace, template=f'{{"spec": {{"volumes": {pod.volumes}}}}}').disks:
+        template = f'{{"spec": {{"volumes": {pod.volumes}}}}}'
+        for claim in Holdings(pod.namespace, template=template).disks:
             users.setdefault(claim, []).append(user)
         if pod.workload:
-            lent.append(VolumeRef(f"the claims of {pod.namespace}/{pod.workload}", "", "", users=(user,)))
-    named = (VolumeRef(f"claim {'/'.join(c)}", "", "", *c, users=tuple(pods)) for c, pods in users.items())
-    return [*named, *lent]
+            of_workloads.append(VolumeRef(f"the claims of {pod.namespace}/{pod.workload}", "", "", users=(user,)))
+    of_claims = []
+    for (namespace, name), pods in users.items():
+        of_claims.append(VolumeRef(f"claim {namespace}/{name}", "", "", namespace, name, users=tuple(pods)))
+    return [*of_claims, *of_workloads]

@@ -31,16 +31,21 @@ class Forecast:
 
 def forecast(snapshot: Snapshot) -> Forecast:
     """Follow the plans from a snapshot until they bring nothing new."""
-    first = current = plan(snapshot)
-    changes, outcome = first.transition.summary, _simulate(first, snapshot.now)
+    first = plan(snapshot)
+    current = first
+    changes = first.transition.summary
+    outcome = _simulate(first, snapshot.now)
     for _ in range(_MAX_PLANS - 1):
         if not _may_have_sequel(current):
             break
         snapshot = advance_snapshot(replace(snapshot, records=current.records), outcome)
         sequel = plan(snapshot)
-        if not (new := tuple(line for line in sequel.transition.summary if line not in current.transition.summary)):
+        new_changes = tuple(line for line in sequel.transition.summary if line not in current.transition.summary)
+        if not new_changes:
             break
-        current, changes, outcome = sequel, changes + new, _simulate(sequel, snapshot.now)
+        current = sequel
+        changes += new_changes
+        outcome = _simulate(sequel, snapshot.now)
     return Forecast(first, changes + current.later_restarts, outcome, current.postponed)
 
 
@@ -61,7 +66,7 @@ def _list_cleanups(planned: Plan) -> list[GraphAction]:
 
 
 def _simulate(planned: Plan, now: int) -> Cib:
-    """Add what crm_simulate leaves out: cleared failures, and the attributes that agents would report."""
+    """Return the CIB after the plan. Add what crm_simulate leaves out: cleared failures and the agents' attributes."""
     cib = execute(planned.cib, planned.transition, now).cib
     for action in _list_cleanups(planned):
         state = history.clear_failures(history.node_state(cib, action.node), action.history_id)
@@ -70,9 +75,13 @@ def _simulate(planned: Plan, now: int) -> Cib:
     for line in lines:
         source = history.node_state(cib, _get_source(line))
         cib = history.with_node_state(cib, without_attributes(source, line.resource))
-    for line in (each for each in lines if each.action != "stop"):
-        model = _find_predecessor(line, lines)
-        values = map(history.node_state(planned.cib, _get_source(model)).attributes.get, attributes_of(model.resource))
+    for line in lines:
+        if line.action == "stop":
+            continue
+        # The instance reports the attributes that its predecessor in the role had before the plan.
+        predecessor = _find_predecessor(line, lines)
+        old_attributes = history.node_state(planned.cib, _get_source(predecessor)).attributes
+        values = [old_attributes.get(name) for name in attributes_of(predecessor.resource)]
         reported = dict(zip(attributes_of(line.resource), values, strict=True))
         target = history.node_state(cib, line.dest or _get_source(line))
         cib = history.with_node_state(cib, history.set_attributes(target, reported))
@@ -88,4 +97,10 @@ def _find_predecessor(line: SummaryLine, lines: Sequence[SummaryLine]) -> Summar
     own_set = [each for each in lines if base_of(each.resource) == base_of(line.resource)]
     old = next((each for each in own_set if each.role == PROMOTED), None)
     new = next((each for each in own_set if each.next_role == PROMOTED), None)
-    return {old: new, new: old}.get(line, line) if old and new else line
+    if old is None or new is None:
+        return line
+    if line == new:
+        return old
+    if line == old:
+        return new
+    return line

@@ -1,4 +1,4 @@
-"""Whether the cluster file in a ConfigMap may be put in force. Pure."""
+"""Decides whether the cluster file in a ConfigMap may be applied. Pure."""
 
 import hashlib
 from collections.abc import Collection, Mapping
@@ -15,15 +15,15 @@ from hamgr.resources.runnable import find_unrunnable
 
 KEY = "cluster.yaml"
 ANNOTATION = "hamgr.io/interrupts"
-"""On the ConfigMap: the fingerprint of the text that may interrupt what runs. It says nothing about any other text."""
+"""This annotation of the ConfigMap allows one text to interrupt running resources. Its value is that fingerprint."""
 
 
 class Refused(Exception):
-    """It is not put in force; the message says why and what to do."""
+    """The cluster file is not applied. The message says why, and what to do."""
 
 
 def text_in(config_map: Obj) -> str:
-    """The cluster file's text: the key `cluster.yaml`, or the only one that there is. Raises Refused."""
+    """Return the cluster file's text, from the key `cluster.yaml` or else from the only key. Raises Refused."""
     data = config_map.get("data") or {}
     if KEY in data:
         return str(data[KEY])
@@ -33,15 +33,17 @@ def text_in(config_map: Obj) -> str:
 
 
 def checked(text: str, cluster: str, agents: Mapping[str, AgentSpec]) -> ClusterFile:
-    """The cluster file, looked at as `hamgr apply` does. Raises Refused with all that is wrong."""
+    """Parse the cluster file, and check it as `hamgr apply` does. Raises Refused with all its problems."""
     try:
         file = load_yaml(text, KEY, agents, cluster_file_levels())
     except ConfigError as error:
         raise Refused("; ".join(map(str, error.problems))) from None
     if file.cluster not in ("", cluster):
         raise Refused(f"it is for cluster '{file.cluster}', this is cluster '{cluster}'")
-    if wrong := [*usable_devices(file.fencing)[1], *refused_disks(file.to_cib(), file.agents), *find_unrunnable(file)]:
-        raise Refused("; ".join(wrong))
+    _, device_problems = usable_devices(file.fencing)
+    problems = [*device_problems, *refused_disks(file.to_cib(), file.agents), *find_unrunnable(file)]
+    if problems:
+        raise Refused("; ".join(problems))
     return file
 
 
@@ -55,7 +57,7 @@ def stopped_by(after: ClusterFile, snapshot: Snapshot) -> list[str]:
 
 
 def require_consent(config_map: Obj, text: str, stopped: Collection[str]) -> None:
-    """Raises Refused when something that runs would be stopped, and the ConfigMap does not say that this text may."""
+    """Raise Refused if running resources would be stopped, and the ConfigMap's annotation does not allow this text."""
     expected = fingerprint(text)
     if stopped and annotations_of(config_map).get(ANNOTATION) != expected:
         raise Refused(
@@ -65,5 +67,5 @@ def require_consent(config_map: Obj, text: str, stopped: Collection[str]) -> Non
 
 
 def fingerprint(text: str) -> str:
-    """What names a text: the first 12 digits of `sha256sum`."""
+    """Return the first 12 digits of the text's `sha256sum`."""
     return hashlib.sha256(text.encode()).hexdigest()[:12]

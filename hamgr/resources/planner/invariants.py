@@ -22,6 +22,10 @@ from hamgr.resources.scheduler.state import constants
 
 _Place = tuple[str, str]  # instance and node
 _Violations = Iterator[tuple[GraphAction, str]]
+_CHANGING_TASKS = {  # the tasks that end being started or promoted, and those that begin it
+    "start": (("stop",), ("start", "migrate_from")),
+    "promote": (("stop", "demote"), ("promote",)),
+}
 
 
 class _Timeline:
@@ -32,52 +36,79 @@ class _Timeline:
         runnable = draft.plan.runnable
         self._actions = {action.id: action for action in runnable.actions}
         self._before = following((then, first) for first, then in runnable.edges)
-        reachable = (self._actions[each] for each in sorted(walkable(runnable.actions, runnable.edges)))
-        self.checked = [a for a in reachable if a.kind == "rsc" and a.task in ("start", "promote")]
+        self.checked = []  # the starts and promotions that can be reached
+        for action_id in sorted(walkable(runnable.actions, runnable.edges)):
+            action = self._actions[action_id]
+            if action.kind == "rsc" and action.task in ("start", "promote"):
+                self.checked.append(action)
         self.work = present(draft.plan.cib, draft.snapshot.now)
-        self._places: dict[tuple[str, str], set[_Place]] = defaultdict(set)  # by task and primitive
-        for leaf in (leaf for top in self.work.resources for leaf in top.leaves()):
-            places = {(leaf.id if leaf.settings.unique else base_of(leaf.id), node.name) for node in leaf.running_on}
-            self._places["start", base_of(leaf.id)] |= places
-            if leaf.role == constants.PROMOTED:
-                self._places["promote", base_of(leaf.id)] |= places
-        self._passed = {(each.resource, each.node) for each in draft.plan.cib.directives if isinstance(each, PassFence)}
-        for place in self._passed - find_isolated(draft.plan.records):
-            if place in self._places["start", name := base_of(place[0])]:
-                self._places["promote", name].add(place)  # on a lost node, only the proof rules that role out
+        directives = draft.plan.cib.directives
+        self._passing_fence = {(each.resource, each.node) for each in directives if isinstance(each, PassFence)}
+        self._places = self._read_places()
+
+    def _read_places(self) -> dict[tuple[str, str], set[_Place]]:
+        """Return where each primitive runs, and where it is promoted, before the plan. Keys: (task, primitive)."""
+        places: dict[tuple[str, str], set[_Place]] = defaultdict(set)
+        for top in self.work.resources:
+            for leaf in top.leaves():
+                primitive = base_of(leaf.id)
+                instance = leaf.id if leaf.settings.unique else primitive
+                running = {(instance, node.name) for node in leaf.running_on}
+                places["start", primitive] |= running
+                if leaf.role == constants.PROMOTED:
+                    places["promote", primitive] |= running
+        # An instance on a lost node counts as a primary, unless there is a proof that it is isolated.
+        for instance, node_name in self._passing_fence - find_isolated(self.draft.plan.records):
+            if (instance, node_name) in places["start", base_of(instance)]:
+                places["promote", base_of(instance)].add((instance, node_name))
+        return places
 
     def list_preceding(self, action: GraphAction) -> list[GraphAction]:
+        """Return all actions that this one waits for, directly or not."""
         return [self._actions[each] for each in reached(self._before, [action.id]) - {action.id}]
 
     def find_active(self, task: str, primitive: str, preceding: Collection[GraphAction]) -> set[_Place]:
-        """Return where a primitive is started, or promoted, after these actions."""
-        ends, begins = (("stop",), ("start", "migrate_from")) if task == "start" else (("stop", "demote"), (task,))
+        """Return where a primitive is started, or promoted, after these actions. task: "start" or "promote"."""
+        ending_tasks, beginning_tasks = _CHANGING_TASKS[task]
         fenced = {action.node for action in preceding if action.task == "stonith"}
         own = [action for action in preceding if base_of(action.resource) == primitive]
-        left = {place for place in self._places[task, primitive] if place[1] not in fenced}
-        # A stop that passes a fence is only implied, and ends nothing.
-        left -= {(action.resource, action.node) for action in own if action.task in ends} - self._passed
-        return left | {(action.resource, action.node) for action in own if action.task in begins}
+        before = {(instance, node) for instance, node in self._places[task, primitive] if node not in fenced}
+        ended = {(action.resource, action.node) for action in own if action.task in ending_tasks}
+        ended -= self._passing_fence  # a stop that passes a fence is only implied, and ends nothing
+        begun = {(action.resource, action.node) for action in own if action.task in beginning_tasks}
+        return (before - ended) | begun
 
 
 def _check_single_writer(timeline: _Timeline) -> _Violations:
     """An instance that uses a disk starts only after it has ended on all other nodes, under any name."""
     draft = timeline.draft
-    holders: dict[tuple[str, str], set[str]] = defaultdict(set)
-    for entry in (entry for state in draft.plan.records.member_states for entry in state.resources):
-        if entry.started and history.is_active(entry) and holds_disk(draft.snapshot.agents, entry.started):
-            for disk in holdings_of(entry.started).disks:
-                holders[disk].add(entry.id)
+    holders = _find_disk_holders(draft)
     starts = [action for action in timeline.checked if action.task == "start" and holdings_of(action).exclusive]
-    for start in (each for each in starts if draft.configured.unique.get(each.resource) is not False):
-        held = holdings_of(start).disks if holds_disk(draft.snapshot.agents, start) else ()
-        rivals, preceding = {start.resource}.union(*(holders[disk] for disk in held)), timeline.list_preceding(start)
-        stopped = [action for action in preceding if action.task != "start"]
-        active = {place for name in rivals for place in timeline.find_active("start", base_of(name), stopped)}
-        active |= {(other.resource, other.node) for other in starts if other.resource == start.resource}
+    for start in starts:
+        if draft.configured.unique.get(start.resource) is False:  # an anonymous clone runs on several nodes by design
+            continue
+        rivals = {start.resource}
+        if holds_disk(draft.snapshot.agents, start):
+            for disk in holdings_of(start).disks:
+                rivals |= holders[disk]
+        preceding = [action for action in timeline.list_preceding(start) if action.task != "start"]
+        active = {(other.resource, other.node) for other in starts if other.resource == start.resource}
+        for name in rivals:
+            active |= timeline.find_active("start", base_of(name), preceding)
         for name, node in sorted(active):
             if name in rivals and node != start.node:
                 yield start, f"{draft.names.of(name)} may still use the disk on {node}"
+
+
+def _find_disk_holders(draft: Draft) -> dict[tuple[str, str], set[str]]:
+    """Return the active instances that hold each disk, by the definitions that they were started with."""
+    holders: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for state in draft.plan.records.member_states:
+        for entry in state.resources:
+            if entry.started and history.is_active(entry) and holds_disk(draft.snapshot.agents, entry.started):
+                for disk in holdings_of(entry.started).disks:
+                    holders[disk].add(entry.id)
+    return holders
 
 
 def _check_single_primary(timeline: _Timeline) -> _Violations:
@@ -89,7 +120,8 @@ def _check_single_primary(timeline: _Timeline) -> _Violations:
         others = timeline.find_active("promote", name, [*timeline.list_preceding(action), *promotions])
         others -= {(action.resource, action.node)}
         if clone is not None and others and len(others) >= clone.promoted_max:
-            yield action, "{} may still be promoted on {}".format(*min(others))
+            instance, node = min(others)
+            yield action, f"{instance} may still be promoted on {node}"
 
 
 def _check_mandatory_orders(timeline: _Timeline) -> _Violations:
@@ -101,9 +133,12 @@ def _check_mandatory_orders(timeline: _Timeline) -> _Violations:
             continue
         needed = [name for name in firsts if task == "start" or draft.has_roles(name)]
         guarded = thens[:1] if order.then_action == "start" else thens
-        for action in (a for a in timeline.checked if a.task == order.then_action and base_of(a.resource) in guarded):
+        for action in timeline.checked:
+            if action.task != order.then_action or base_of(action.resource) not in guarded:
+                continue
             preceding = timeline.list_preceding(action)
-            if missing := [name for name in needed if not timeline.find_active(task, name, preceding)]:
+            missing = [name for name in needed if not timeline.find_active(task, name, preceding)]
+            if missing:
                 yield action, f"order {order.id} requires the {task} of {draft.names.of(missing[0])} first"
 
 
@@ -115,6 +150,7 @@ INVARIANTS: Mapping[str, Callable[[_Timeline], _Violations]] = {
 
 
 def enforce_invariants(draft: Draft) -> None:
+    """Block each runnable action that violates an invariant, and record it in `Plan.violations`."""
     plan = draft.plan
     if not any(action.task in ("start", "promote") for action in plan.runnable.actions):
         return

@@ -23,7 +23,10 @@ class _Needs:
     claims: tuple[ClaimFacts, ...]
 
     def matches(self, node: Obj) -> bool:
-        return not (why_not_for_pod(self.spec, node) or any(why_not_for_volume(c.volume, node) for c in self.claims))
+        """Return whether the node fits the pod's selectors and the affinity of all its volumes."""
+        if why_not_for_pod(self.spec, node):
+            return False
+        return not any(why_not_for_volume(claim.volume, node) for claim in self.claims)
 
     def is_cordoned(self, node: Obj) -> bool:
         return bool(explain_cordon(node, listed_in(self.spec, "tolerations")))
@@ -42,11 +45,14 @@ def find_new_nodes(
     """
     nodes = {name: _as_object(name, node) for name, node in facts.nodes.items()}
     joined = {node.name for node in configured.cib.nodes}.intersection(nodes)
-    outside = sorted(nodes.keys() & set(ready) - joined)
+    outside = sorted(name for name in nodes if name in ready and name not in joined)
+    if not outside:
+        return {}
+    joined_nodes = {name: nodes[name] for name in joined}
     installed = frozenset().union(*(node.drivers for node in facts.nodes.values()))
     found = {}
-    for instances in _list_sets(configured, agents, facts) if outside else ():
-        for name in _list_homeless(instances, {node: nodes[node] for node in joined}, ready):
+    for instances in _list_sets(configured, agents, facts):
+        for name in _list_homeless(instances, joined_nodes, ready):
             needs = instances[name]
             drivers = installed.intersection(claim.driver for claim in needs.claims)
             found[name] = [
@@ -63,25 +69,37 @@ def _list_sets(configured: Configured, agents: Agents, facts: Facts) -> Collecti
         workloads[namespace, reference] = dict(workload)
     sets: dict[str, dict[str, _Needs]] = {}
     for name, primitive in configured.primitives.items():
-        is_known = (source := source_of(primitive)) is None or source in workloads
-        if configured.unique.get(base_of(name)) and holdings_of(primitive).has_pod and is_known:
-            group = (configured.primitives[member] for member in configured.companions(name))
-            used = {"/".join(claim) for member in group for claim in claims_used(member, workloads, agents)}
-            claims = tuple(facts.claims[claim] for claim in sorted(used) if claim in facts.claims)
-            sets.setdefault(base_of(name), {})[name] = _Needs(dict(pod_spec(primitive, workloads)), claims)
+        source = source_of(primitive)
+        is_known = source is None or source in workloads
+        if not (configured.unique.get(base_of(name)) and holdings_of(primitive).has_pod and is_known):
+            continue
+        used: set[str] = set()
+        for member in configured.companions(name):
+            used.update("/".join(claim) for claim in claims_used(configured.primitives[member], workloads, agents))
+        claims = tuple(facts.claims[claim] for claim in sorted(used) if claim in facts.claims)
+        instances = sets.setdefault(base_of(name), {})
+        instances[name] = _Needs(dict(pod_spec(primitive, workloads)), claims)
     return sets.values()
 
 
 def _list_homeless(instances: Mapping[str, _Needs], joined: Mapping[str, Obj], ready: Collection[str]) -> Iterator[str]:
-    """Each instance needs a node of its own. Those with the fewest choose first."""
+    """Yield the instances that get no node of their own, because the nodes that fit them are cordoned or deleted.
+
+    The instances with the fewest possible nodes choose first.
+    """
     usable = {name for name in joined if name in ready}
-    options = {name: {node for node in usable if needs.admits(joined[node])} for name, needs in instances.items()}
+    options = {}
+    for name, needs in instances.items():
+        options[name] = {node for node in usable if needs.admits(joined[node])}
     taken: set[str] = set()
     for name in sorted(instances, key=lambda name: len(options[name])):
-        matching = list(filter(instances[name].matches, joined.values()))
-        if free := options[name] - taken:
+        free = options[name] - taken
+        if free:
             taken.add(min(free))
-        elif not matching or any(map(instances[name].is_cordoned, matching)):
+            continue
+        needs = instances[name]
+        matching = [node for node in joined.values() if needs.matches(node)]
+        if not matching or any(needs.is_cordoned(node) for node in matching):
             yield name
 
 

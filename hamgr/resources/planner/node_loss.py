@@ -6,8 +6,6 @@ The input is the assembled CIB of the placement stage. Later stages only delay s
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime
-from itertools import takewhile
-from operator import attrgetter
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib, Location
@@ -45,45 +43,54 @@ def find_successors(cib: Cib, node: str, now: datetime, full: Collection[str] = 
 
     full: nodes without room for a parked pod. The next best node is returned instead, if the resource would stay there.
     """
-    cib = _fence_node(replace(cib, node_states=tuple(map(history.forget_recurring, cib.node_states))), node)
+    states = tuple(map(history.forget_recurring, cib.node_states))
+    cib = _fence_node(replace(cib, node_states=states), node)
     best = _find_starts(cib, node, now)
     crowded = [resource for resource, start in best.items() if start.node in full]
     if not crowded:
         return best
-    bans = (Location(f"full-{name}-{each}", name, node=each, score=-INFINITY) for name in crowded for each in full)
-    second = _find_starts(replace(cib, constraints=(*cib.constraints, *bans)), node, now)
-    drawn = {resource: second[resource].node for resource in crowded if resource in second}
-    for resource, there in drawn.items():
-        cib = history.with_node_state(cib, parked_marks.mark(history.node_state(cib, there), resource))
-    staying = (
-        parked_marks.find_lasting_marks(parked_marks.add_mark_locations(cib), drawn, int(now.timestamp()))
-        if drawn
-        else ()
-    )
-    return best | {resource: second[resource] for resource in staying}
+
+    bans = []
+    for resource in crowded:
+        for full_node in full:
+            bans.append(Location(f"full-{resource}-{full_node}", resource, node=full_node, score=-INFINITY))
+    second_best = _find_starts(replace(cib, constraints=(*cib.constraints, *bans)), node, now)
+    targets = {resource: second_best[resource].node for resource in crowded if resource in second_best}
+    if not targets:
+        return best
+
+    for resource, target in targets.items():
+        cib = history.with_node_state(cib, parked_marks.mark(history.node_state(cib, target), resource))
+    staying = parked_marks.find_lasting_marks(parked_marks.add_mark_locations(cib), targets, int(now.timestamp()))
+    return best | {resource: second_best[resource] for resource in staying}
 
 
 def _find_starts(cib: Cib, gone: str, now: datetime) -> dict[str, GraphAction]:
-    return {a.resource: a for a in reversed(schedule(cib, now).actions) if a.task == "start" and a.node != gone}
+    """Return the first start of each resource on a node other than `gone`."""
+    actions = reversed(schedule(cib, now).actions)
+    return {action.resource: action for action in actions if action.task == "start" and action.node != gone}
 
 
 def find_stranded(cib: Cib, configuration: Cib, node: str, now: int) -> dict[str, Stranded]:
     """Return the resources that would stay down without this node, except those that `configuration` binds to it."""
-    here = _list_single_instances(present(cib, now), node)
-    if not here:
+    instances = _list_single_instances(present(cib, now), node)
+    if not instances:
         return {}
-    without = spread_replicas(_fence_node(cib, node))
-    work = run(without, now)
-    lost = {name for name in here if not _survives(work, name)}
+    without_node = spread_replicas(_fence_node(cib, node))
+    actual = run(without_node, now)
+    lost = {name for name in instances if not _survives(actual, name)}
     if not lost:
         return {}
-    able = run(spread_replicas(_fence_node(_assume_healthy(configuration), node)), now)
-    lost = {name for name in lost if _survives(able, name)}
-    found = accounts_of(run(without, now, explain=True), lost) if lost else {}
-    return {name: Stranded(node, account) for name, account in found.items()}
+    if_healthy = run(spread_replicas(_fence_node(_assume_healthy(configuration), node)), now)
+    stranded = {name for name in lost if _survives(if_healthy, name)}
+    if not stranded:
+        return {}
+    accounts = accounts_of(run(without_node, now, explain=True), stranded)
+    return {name: Stranded(node, account) for name, account in accounts.items()}
 
 
 def _fence_node(cib: Cib, node: str) -> Cib:
+    """Return the CIB in which this node has left the cluster."""
     states = tuple(history.member_left(state) if state.name == node else state for state in cib.node_states)
     return replace(cib, node_states=states)
 
@@ -101,25 +108,31 @@ def _list_single_instances(work: WorkingSet, node: str) -> list[str]:
     found = []
     for top in work.resources:
         groups = top.children if top.is_clone() else [top]
-        for leaf in (each for group in groups for each in takewhile(attrgetter("managed"), group.leaves())):
-            there = [running.name for running in leaf.running_on] == [node]
-            apart = leaf.settings.fence_device or leaf.orphan or leaf.in_bundle()
-            counts = leaf.role == PROMOTED if top.is_clone() else not apart
-            if there and counts:
-                found.append(leaf.id)
+        for group in groups:
+            for leaf in group.leaves():
+                if not leaf.managed:
+                    break  # the later members of its group depend on it
+                if top.is_clone():
+                    is_single = leaf.role == PROMOTED
+                else:
+                    is_single = not (leaf.settings.fence_device or leaf.orphan or leaf.in_bundle())
+                if is_single and [running.name for running in leaf.running_on] == [node]:
+                    found.append(leaf.id)
     return found
 
 
 def _survives(work: WorkingSet, name: str) -> bool:
-    """Whether a primitive will run somewhere, or, where it is a clone's, another one will be promoted. An instance with
-    data of its own gets its promotion score where it is started, unless the role is banned from there."""
+    """Return whether a primitive will run somewhere or, if it is in a clone, an instance will be promoted."""
     leaf = work.by_id.get(name)
     if leaf is None:
         return False
     top = leaf.top()
-    if top.is_clone() and any(other.next_role == PROMOTED for other in top.leaves()):
-        return True
-    if leaf.assigned_to is None or not top.is_clone():
+    if not top.is_clone():
         return leaf.assigned_to is not None
+    if any(other.next_role == PROMOTED for other in top.leaves()):
+        return True
+    if leaf.assigned_to is None:
+        return False
+    # An instance with data of its own gets its promotion score once it has started, unless the role is banned there.
     instance = next(child for child in top.children if leaf in child.leaves())
     return top.settings.unique and instance.priority > -INFINITY

@@ -1,4 +1,4 @@
-"""What a transition means for parked pods: which may have their disks, and which moves can wait for one. Pure.
+"""Decides which parked pods may get their disks during a transition, and which moves can wait for a parked pod. Pure.
 
 Kubernetes starts a parked pod as soon as its disk is free. It knows no order constraints.
 """
@@ -13,51 +13,68 @@ from hamgr.cluster.ties import in_line_with
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.kube.objects import pod_name
-from hamgr.resources.planner.actions import ASIDES
+from hamgr.resources.planner.actions import ASIDES, list_actions, list_resource_actions
 
 
 def may_stay(transition: Transition, configured: Configured, agents: Agents) -> tuple[str, ...]:
-    """The names that the pods have, or would have, of all that it starts as soon as their disks are there: not of what
-    waits for another application to be started or promoted, or to leave that node."""
-    starts = [action for action in transition.actions if action.task == "start"]
-    deeds = [action for action in transition.actions if _is_of_an_application(action, agents)]
-    first = {action.id for action in deeds if action.task in ("start", "promote")}
-    late = with_what_waits(transition.edges, (then for one, then in transition.edges if one in first))
-    late.update(_after_others_have_left(transition, deeds, configured))
-    return tuple(sorted({pod_name(start.resource, start.node) for start in starts if start.id not in late}))
+    """Return the pod names of the instances that the transition starts as soon as their disks are attached.
+
+    Their parked pods may stay. A start is left out if it waits for another application to be started or promoted, or
+    to leave that node.
+    """
+    application_actions = [action for action in transition.actions if _is_application_action(action, agents)]
+    prerequisites = {action.id for action in application_actions if action.task in ("start", "promote")}
+    dependents = [then for first, then in transition.edges if first in prerequisites]
+    late = with_what_waits(transition.edges, dependents)
+    late.update(_find_starts_after_other_stops(transition, application_actions, configured))
+    early = [start for start in list_actions(transition, "start") if start.id not in late]
+    return tuple(sorted({pod_name(start.resource, start.node) for start in early}))
 
 
-def _is_of_an_application(action: GraphAction, agents: Agents) -> bool:
+def _is_application_action(action: GraphAction, agents: Agents) -> bool:
+    """Return whether the action's resource runs a process: it is no fence device, Service or disk."""
     if action.kind != "rsc" or action.agent is None or action.agent.standard == "stonith":
         return False
     return not (capabilities_of(agents, action.agent).runs_nothing or holds_disk(agents, action))
 
 
-def _after_others_have_left(
-    transition: Transition, deeds: Collection[GraphAction], configured: Configured
+def _find_starts_after_other_stops(
+    transition: Transition, application_actions: Collection[GraphAction], configured: Configured
 ) -> Iterator[int]:
-    """The starts that wait for a stop on their node, but for those of their own clone and of what depends on them."""
-    stops = {action.resource: action for action in transition.actions if action.task == "stop"}
-    coming = [a for a in deeds if a.task == "start" and a.resource in stops and stops[a.resource].node != a.node]
-    nodes, after = {start.node for start in coming}, following(transition.edges)
+    """Yield the ids of the moves' starts that wait for another application to stop on their new node.
 
-    def whole(action: GraphAction) -> str:
+    A stop does not count if it is in the same clone, or if the moving resource's own stop waits for it too.
+    """
+    stops = {action.resource: action for action in list_actions(transition, "stop")}
+    arrivals = []
+    for action in application_actions:
+        if action.task == "start" and action.resource in stops and stops[action.resource].node != action.node:
+            arrivals.append(action)
+    nodes = {start.node for start in arrivals}
+    after = following(transition.edges)
+
+    def get_clone_or_self(action: GraphAction) -> str:
         return configured.clones.get(base_of(action.resource), action.resource)
 
-    for stop in (action for action in deeds if action.task == "stop" and action.node in nodes):
-        behind = reached(after, [stop.id])
-        there = (start for start in coming if start.node == stop.node and start.id in behind)
-        yield from (a.id for a in there if stops[a.resource].id not in behind and whole(a) != whole(stop))
+    for stop in application_actions:
+        if stop.task != "stop" or stop.node not in nodes:
+            continue
+        waiting = reached(after, [stop.id])
+        for start in arrivals:
+            if start.node != stop.node or start.id not in waiting:
+                continue
+            if stops[start.resource].id not in waiting and get_clone_or_self(start) != get_clone_or_self(stop):
+                yield start.id
 
 
 def planned_moves(
     transition: Transition, configured: Configured, is_sound: Callable[[GraphAction], bool]
 ) -> list[GraphAction]:
-    """The starts of what it takes from one node to another though it has not failed; not of a clone's instances.
+    """Return the starts of the healthy resources that move to another node. Instances of clones are left out.
 
-    is_sound: of a stop, whether its instance has not failed.
+    is_sound: whether the instance of a stop has not failed.
     """
-    return [start for stop, start in _pauses(transition, configured, is_sound) if stop.node != start.node]
+    return [start for stop, start in _list_pauses(transition, configured, is_sound) if stop.node != start.node]
 
 
 def stops_to_hold(
@@ -66,18 +83,27 @@ def stops_to_hold(
     configured: Configured,
     is_sound: Callable[[GraphAction], bool],
 ) -> dict[int, frozenset[int]]:
-    """For each of these starts, by its id, the stops that have to wait if its resource is to serve on: its own, and
-    those of all that could not be started again meanwhile. One is left out if anything would wait with them that is
-    down, has failed, or is to end."""
-    pauses = _pauses(transition, configured, is_sound)
-    harmless = {action.id for pause in pauses for action in pause}
-    urgent = {a.id for a in transition.actions if a.kind != "pseudo" and a.task not in ASIDES} - harmless
-    stops = {action.id: base_of(action.resource) for action in transition.actions if action.task == "stop"}
-    after = following([*transition.edges, *((start.id, stop.id) for stop, start in pauses)])
+    """Return, by the id of each start, the stops that must wait so that its resource keeps serving.
+
+    These are its own stop, and the stops of all resources that could not start again meanwhile. A start is left out if
+    the wait would also delay a resource that is down, has failed, or is to stop for good.
+    """
+    pauses = _list_pauses(transition, configured, is_sound)
+    urgent = {action.id for action in transition.actions if action.kind != "pseudo" and action.task not in ASIDES}
+    edges = list(transition.edges)
+    for stop, restart in pauses:
+        urgent -= {stop.id, restart.id}
+        edges.append((restart.id, stop.id))  # if a start must wait, so must the stop before it
+    after = following(edges)
+    stops = {action.id: base_of(action.resource) for action in list_actions(transition, "stop")}
     found = {}
     for start in starts:
-        names, waiting = {start.resource}, set[int]()
-        while new := {stop for stop, name in stops.items() if name in names} - waiting:
+        names = {start.resource}
+        waiting: set[int] = set()
+        while True:  # each held stop may hold the stops of further resources
+            new = {stop_id for stop_id, name in stops.items() if name in names} - waiting
+            if not new:
+                break
             waiting |= reached(after, new)
             names = in_line_with(configured.cib, {stops[each] for each in waiting if each in stops})
         if waiting.isdisjoint(urgent):
@@ -85,10 +111,13 @@ def stops_to_hold(
     return found
 
 
-def _pauses(
+def _list_pauses(
     transition: Transition, configured: Configured, is_sound: Callable[[GraphAction], bool]
 ) -> list[tuple[GraphAction, GraphAction]]:
-    """Stop and start of each primitive that has both and has not failed, outside of clones."""
-    real = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) not in configured.clones]
-    stops = {action.resource: action for action in real if action.task == "stop" and is_sound(action)}
-    return [(stops[action.resource], action) for action in real if action.task == "start" and action.resource in stops]
+    """Return the stop and the start of each healthy primitive that restarts or moves. Clones are left out."""
+    stops = {}
+    for stop in list_resource_actions(transition, "stop"):
+        if base_of(stop.resource) not in configured.clones and is_sound(stop):
+            stops[stop.resource] = stop
+    starts = list_resource_actions(transition, "start")
+    return [(stops[start.resource], start) for start in starts if start.resource in stops]

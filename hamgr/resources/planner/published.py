@@ -21,24 +21,30 @@ def pack_activity(activity: Activity, leader_id: str) -> Json:
 
 def read_activity(store: Store, records: Records) -> Activity:
     """Return what the current leader has published, or else what the records imply. Raises StoreError."""
-    match [entry and entry.value for entry in (store.get(ACTIVITY), store.get("leader"))]:
-        case [{"leader": author, "packed": str(packed)}, {"id": leader}] if author == leader:
+    published = store.get(ACTIVITY)
+    elected = store.get("leader")
+    if not published or not elected:
+        return infer_activity(records)
+    match published.value, elected.value:
+        case {"leader": author, "packed": str(packed)}, {"id": leader} if author == leader:
             with suppress(ValueError):
                 return codec.unpack(packed, Activity)
     return infer_activity(records)
 
 
 def infer_activity(records: Records) -> Activity:
-    """For a cluster without a leader."""
+    """Return the activity that the records imply, for a cluster without a leader."""
     return Activity(bans=tuple(rule for rule in records.rules if rule.code not in (INCOMPLETE, NO_FENCE)))
 
 
 def pack_snapshots(recent: Mapping[int, Snapshot]) -> Snapshots:
     """Return as many of the newest snapshots as fit into one answer."""
-    packed, room = {}, _ANSWER_BYTES
+    packed = {}
+    room = _ANSWER_BYTES
     for number in sorted(recent, reverse=True):
         text = codec.pack(recent[number])
-        if (room := room - len(text)) < 0:
+        room -= len(text)
+        if room < 0:
             break
         packed[str(number)] = text
     return Snapshots(packed)

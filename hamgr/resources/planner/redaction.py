@@ -20,24 +20,33 @@ def redact_snapshot(snapshot: Snapshot, mask: Mask, is_secret: Callable[[str], b
         return MASK if is_secret(name) else mask(value)
 
     def redact(value: Any, key: str = "") -> Any:
+        """Redact a JSON value of the encoded snapshot. key: the name under which its parent holds it."""
         if isinstance(value, list):
-            return [[n, redact_parameter(n, v)] for n, v in value] if key == "pairs" else list(map(redact, value))
+            if key == "pairs":
+                return [[name, redact_parameter(name, text)] for name, text in value]
+            return [redact(each) for each in value]
         if isinstance(value, dict):
             if key in ("params", "attributes") and all(isinstance(each, str) for each in value.values()):
                 return {mask(name): redact_parameter(name, each) for name, each in value.items()}
             return {mask(name): redact(each, name) for name, each in value.items()}
-        return mask(value) if isinstance(value, str) and key != codec.TYPE else value
+        if isinstance(value, str) and key != codec.TYPE:
+            return mask(value)
+        return value
 
-    plain = replace(snapshot, configured=Configured.of(replace(snapshot.configured.cib, alerts=())))
-    redacted = codec.decode(redact(codec.encode(plain)), Snapshot)
+    without_alerts = replace(snapshot, configured=Configured.of(replace(snapshot.configured.cib, alerts=())))
+    redacted = codec.decode(redact(codec.encode(without_alerts)), Snapshot)
     configuration = replace(redacted.configured.cib, directives=tuple(_defer_false_restarts(snapshot, redacted)))
     return replace(redacted, configured=Configured.of(configuration))
 
 
 def _defer_false_restarts(original: Snapshot, redacted: Snapshot) -> Iterator[DeferRestart]:
-    """A masked parameter would look like a changed definition."""
+    """Defer the restarts that masking alone would cause: a masked parameter looks like a changed definition."""
     for state in original.records.member_states:
         for entry in state.resources:
-            before, after = (each.configured.primitives.get(entry.id) for each in (original, redacted))
-            if before and before != after and entry.started and entry.started.digest == digest(values_of(before)):
+            before = original.configured.primitives.get(entry.id)
+            after = redacted.configured.primitives.get(entry.id)
+            if not before or before == after:
+                continue
+            was_up_to_date = entry.started and entry.started.digest == digest(values_of(before))
+            if was_up_to_date:
                 yield DeferRestart(entry.id, state.name, "masked-parameter")

@@ -37,7 +37,7 @@ class Failure:
     resource: str
     node: str
     external: bool = False  # the disk or the kubelet is at fault, not the application
-    is_deleted: bool = False  # somebody has deleted its pod, and nothing speaks against its node
+    is_deleted: bool = False  # somebody has deleted its pod, and its node seems healthy
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,9 +51,9 @@ class Activity:
     # Kubernetes
     facts: Facts | None = None
     bans: tuple[NodeRule, ...] = ()  # in place of facts: from the records, or from a leader of version 0.2
-    recheck_waits: bool = False  # a request came in since the starts that wait were last known to be wanted
+    recheck_waits: bool = False  # a request has come in, so the waiting starts may no longer be wanted
     warm_pods: Mapping[str, str] = field(default_factory=dict)  # resource: node of its warm parked pod
-    started_pods: Mapping[str, str] = field(default_factory=dict)  # the same, where it has the disk and is not probed
+    started_pods: Mapping[str, str] = field(default_factory=dict)  # the same for unprobed pods that have their disk
     spare_nodes: frozenset[str] = frozenset()  # alive, and not in the cluster file
     inventory: Inventory = field(default_factory=Inventory)
 
@@ -68,13 +68,13 @@ class Activity:
     node_fences: frozenset[str] = frozenset()  # nodes that are being fenced
     pod_fences: frozenset[str] = frozenset()  # nodes where a pod is being fenced
     power_fenced: frozenset[str] = frozenset()  # nodes whose first fencing level powers them off
-    disk_times: Mapping[str, DiskTimes] = field(default_factory=dict)  # instance: those of its slowest disk
+    disk_times: Mapping[str, DiskTimes] = field(default_factory=dict)  # by instance, for its slowest disk
     fence_back_off: Mapping[str, str] = field(default_factory=dict)  # resource: why it may not cause a fence yet
 
     # Replicated sets, by the id of their primitive
     refused: frozenset[str] = frozenset()  # an instance has refused a change of role
     resting: frozenset[str] = frozenset()  # the primary has just refused its demotion, and is not asked again yet
-    kept_role: frozenset[str] = frozenset()  # the primary has refused a demotion that has been wanted since
+    kept_role: frozenset[str] = frozenset()  # the primary has refused a demotion, which is still wanted
 
     @property
     def running_actions(self) -> tuple[GraphAction, ...]:
@@ -110,8 +110,11 @@ class Snapshot:
 
     def with_states(self, states: Iterable[NodeState]) -> Snapshot:
         """Return the snapshot with these node states, and with the memberships that they imply."""
-        records, memberships = self.records, dict(self.records.memberships)
-        for state in (each for each in states if each != self.records.state(each.name)):
+        records = self.records
+        memberships = dict(records.memberships)
+        for state in states:
+            if state == self.records.state(state.name):
+                continue
             records = records.with_state(state)
             if not state.in_ccm:
                 memberships[state.name] = MembershipState.LOST if state.expected == "member" else MembershipState.FENCED
@@ -121,6 +124,7 @@ class Snapshot:
 
 
 def take_snapshot(cluster: Cluster, activity: Activity) -> Snapshot:
+    """Return the planner's input for the cluster as it is now."""
     now = int(cluster.time().timestamp())
     names = cluster.names.without_roles()
     return Snapshot(cluster.configured, cluster.agents, cluster.records, activity, cluster.leader, now, names)

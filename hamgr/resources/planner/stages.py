@@ -1,7 +1,7 @@
 """`plan(snapshot)`: the one function that decides for the daemon and for every command.
 
-A later stage may narrow what an earlier one wants, and adds nothing but monitors. Where goals conflict, the precedence
-is:
+A later stage may defer the actions of an earlier one, and adds no actions but monitors. Where goals conflict, the
+precedence is:
 
 1. Data safety: one writer for a disk, one primary for a set.
 2. Keeping a primary that has no successor.
@@ -39,7 +39,7 @@ def plan(snapshot: Snapshot) -> Plan:
 
 
 def plan_placement(snapshot: Snapshot) -> Plan:
-    """Run the first stage only: where the constraints want everything, however long it would have to wait."""
+    """Run only the first stage. The plan shows where the constraints put each resource, however long that takes."""
     draft = Draft(snapshot)
     place_resources(draft)
     return draft.plan

@@ -19,17 +19,21 @@ class Outcome(Enum):
 
 
 def preview_switchover(requested: Snapshot, clone: str, primary: Peer, successor: Peer) -> Outcome:
-    """requested: the snapshot with the switchover's overrides."""
+    """Simulate a switchover, and the plan that follows it. requested: the snapshot with the switchover's overrides."""
     first = plan_placement(requested)
     after = execute(first.cib, first.transition, requested.now).cib
     promoted = {name for name, roles in places(after, requested.now).items() if PROMOTED in roles.values()}
     if primary.instance in promoted and successor.instance not in promoted:
         return Outcome.PREVENTED
+
+    # The two instances swap their promotion scores, and the request ends.
     for peer, score in ((primary, successor.score), (successor, primary.score)):
         state = history.set_attributes(history.node_state(after, peer.node), promotion_score(peer.instance, score))
         after = history.with_node_state(after, state)
     switched = requested.records.overrides.switched(first.cib, clone, successor.node)
     remaining = switched.promoted(clone, base_of(successor.instance))
-    changes = plan_placement(advance_snapshot(requested, after).with_overrides(remaining)).transition.summary
-    is_demoted = any((line.action, line.resource) == ("demote", successor.instance) for line in changes)
-    return Outcome.REVERTED if is_demoted else Outcome.LASTS
+
+    second = plan_placement(advance_snapshot(requested, after).with_overrides(remaining))
+    if any(line.action == "demote" and line.resource == successor.instance for line in second.transition.summary):
+        return Outcome.REVERTED
+    return Outcome.LASTS

@@ -20,18 +20,23 @@ def explain_waits(snapshot: Snapshot, plan: Plan) -> list[Wait]:
     for running in snapshot.activity.running_actions:
         busy = find_busy([running], (), plan.records.member_states, snapshot.configured)
         free = {action.id for action in defer_conflicts(plan.transition, busy).actions}
-        for wait in {wait for action_id, wait in plan.waiting.items() if action_id not in free}:
+        blocked = {wait for action_id, wait in plan.waiting.items() if action_id not in free}
+        for wait in blocked:
             causes[wait].append(running)
-    missing = (rule for rule in plan.records.rules if rule.code == WAITS)
-    return [
-        *(Wait(rule.code, rule.resource, "start", rule.node, rule.why) for rule in missing),
-        *(_name_causes(wait, causes[wait], snapshot.names) for wait in plan.list_waits()),
-    ]
+    waits = []
+    for rule in plan.records.rules:
+        if rule.code == WAITS:
+            waits.append(Wait(rule.code, rule.resource, "start", rule.node, rule.why))
+    for wait in plan.list_waits():
+        waits.append(_name_causes(wait, causes[wait], snapshot.names))
+    return waits
 
 
 def _name_causes(wait: Wait, causes: list[GraphAction], names: Names) -> Wait:
+    """Return the wait with a reason that names only the running actions which cause it."""
     if wait.code != ACTION_RUNNING or not causes:
         return wait
     if any((cause.resource, cause.task, cause.node) == (wait.resource, wait.task, wait.node) for cause in causes):
         return replace(wait, reason="it has begun and not yet ended")
-    return replace(wait, reason=f"still running: {some_of([describe_action(cause, names) for cause in causes])}")
+    descriptions = [describe_action(cause, names) for cause in causes]
+    return replace(wait, reason=f"still running: {some_of(descriptions)}")
