@@ -6,11 +6,11 @@ from contextlib import ExitStack, closing, suppress
 
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import Target, find_own_namespace
+from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import given_namespace
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.published import NothingPublished, PublishedStore
-from hamgr.cli.status import fetch
 from hamgr.doctor.own_pods import PodProblem, explain_own_pods
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Forbidden, KubeError

@@ -4,12 +4,17 @@ The stored document is only what a leader said last. `fetch` adds a critical fin
 now, and `StatusDoc.is_stale` tells a view that nothing in it may look green.
 """
 
+import time
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
+import click
+
+from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
 from hamgr.api.published import RENEWED_AT, STOPPED
-from hamgr.api.status import OLD_S, Finding, StatusDoc
+from hamgr.api.status import DRY_RUNS_PER_S, OLD_S, Finding, StatusDoc
 from hamgr.cli.exits import CommandError
 from hamgr.cli.render.times import day_and_time
 from hamgr.cli.status_now import measure_age_s, read_status, successor
@@ -17,6 +22,9 @@ lazy from hamgr.store.membership import MEMBERS
 lazy from hamgr.store.store import Store
 
 NEW_LEADER = "new-leader"
+_HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
+_AGAIN_S = 0.1
+_QUIET_S = 3.0
 
 
 def fetch(store: Store) -> tuple[StatusDoc, bool]:
@@ -106,3 +114,35 @@ def _describe_stop(doc: StatusDoc, store: Store) -> str:
     if at[:19] < doc.updated_at[:19]:
         return ""
     return f" (the last one stopped on {entry.value.get('node')} at {day_and_time(at)[:19]})"
+
+
+def fetch_after_handover(store: Store) -> tuple[StatusDoc, bool]:
+    """As `fetch`, but wait out the moment in which one leader hands over to the next."""
+    until = time.monotonic() + _HANDOVER_S
+    while True:
+        doc, led = fetch(store)
+        changing = not led or any(finding.code == NEW_LEADER for finding in doc.found)
+        if not changing or time.monotonic() > until:
+            return doc, led
+        time.sleep(_AGAIN_S)
+
+
+def fetch_checked(
+    store: Store, is_wanted: Callable[[str], bool] = bool, patience_s: float = 10.0, notice: str = ""
+) -> StatusDoc:
+    """Return the status once the leader has checked the wanted workloads and resources, or after that time.
+
+    It does not wait for more workloads than the leader could check in that time.
+    notice: printed once if the wait takes more than a few seconds.
+    """
+    began = time.monotonic()
+    while True:
+        doc, waited_s = fetch_after_handover(store)[0], time.monotonic() - began
+        unknown = (each for each in (*doc.found, *doc.notices) if each.code in (NOT_CHECKED, NODE_UNHEARD))
+        codes = [each.code for each in unknown if is_wanted(each.resource)]
+        if waited_s > patience_s or not codes or codes.count(NOT_CHECKED) > patience_s * DRY_RUNS_PER_S:
+            return doc
+        if notice and waited_s > _QUIET_S:
+            click.echo(notice, err=True)
+            notice = ""
+        time.sleep(2 * _AGAIN_S)

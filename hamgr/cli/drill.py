@@ -18,6 +18,7 @@ from hamgr.api.requests import Cleanup, Drill, EndDrill, Probe, Probed, Sample
 from hamgr.api.wire import from_value
 from hamgr.cli.completion import NODE_OR_RESOURCE
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.current_status import fetch, fetch_checked
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through, confirm, follow
 from hamgr.cli.name_check import find_workload, published, require_node, require_resource
@@ -27,7 +28,6 @@ from hamgr.cli.published import PublishedStore
 from hamgr.cli.render.drill import Away, in_short, outages, render_drill, render_short_drill
 from hamgr.cli.render.status import render_oneline
 from hamgr.cli.screen import wants_short_form
-from hamgr.cli.status import fetch, fetch_checked
 from hamgr.cli.typed_workload import name_typed
 from hamgr.cli.workload_names import find_parts
 from hamgr.store.errors import StoreError

@@ -10,12 +10,11 @@ import click
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.incident import seconds
-from hamgr.api.names import FENCING_ID
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.name_check import is_in_given_namespace, parts_of, published, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
-from hamgr.cli.render.events import render_event, render_events
+from hamgr.cli.render.events import is_routine_scheduling, render_event, render_events
 from hamgr.cli.screen import fitted
 from hamgr.cli.workload_names import AS_WHOLE
 from hamgr.store.eventlog import EVENTS, load_events
@@ -24,7 +23,6 @@ from hamgr.store.upgrade import parse_event
 from hamgr.store.values import Change
 
 _EVER = float("-inf")
-_INTERNAL_CODES = ("transition", "transition_ended", "took_over")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,10 +54,6 @@ class Wanted:
             return self.since <= seconds(event.at) <= self.until
         except ValueError:  # nobody knows when it was
             return False
-
-
-def is_routine_scheduling(event: Event) -> bool:
-    return event.level == "info" and (event.code in _INTERNAL_CODES or event.resource == FENCING_ID)
 
 
 @click.command()

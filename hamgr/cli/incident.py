@@ -7,14 +7,15 @@ import click
 from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
 from hamgr.api.exits import Exit
 from hamgr.api.incident import Incident, seconds
-from hamgr.api.incidents import incidents
 from hamgr.api.published import DOWNTIMES
 from hamgr.api.status import StatusDoc
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import is_in_given_namespace, published
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
 from hamgr.cli.param_types import Moment
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.cli.render.incident import (
     describe_gaps,
     render_incident,
@@ -24,9 +25,6 @@ from hamgr.cli.render.incident import (
 )
 from hamgr.cli.render.short_incident import render_short_incident
 from hamgr.cli.screen import fitted, wants_short_form
-from hamgr.cli.status import fetch
-from hamgr.fencing.fencer.history import FENCES, records_of
-from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.eventlog import load_events
 from hamgr.store.store import Store
 from hamgr.store.upgrade import drop_quoted_commands
@@ -96,12 +94,6 @@ def incident(
         plain = [{**one.to_value(), "next": what_next(one, doc)} for one in chosen]
         click.echo(as_document(plain if since is not None else plain[0], output))
     return Exit.OK
-
-
-def read_incidents(store: Store) -> tuple[Incident, ...]:
-    """All that is on record, oldest first. Raises StoreUnavailable."""
-    events = load_events(store)
-    return incidents(events, [as_status(record) for record in records_of(store.read(FENCES))])
 
 
 def _read_status(store: Store) -> StatusDoc:

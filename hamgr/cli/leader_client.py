@@ -18,6 +18,7 @@ from hamgr.store.store import Store
 
 TIMEOUT_S = 20.0
 _MAY_BE_DONE = "It may have been carried out: see `hamgr events` and `hamgr status`"
+DIAGNOSIS_S = 90.0
 
 
 def ask[A](target: Target, request: Request[A], timeout_s: float = TIMEOUT_S) -> A:

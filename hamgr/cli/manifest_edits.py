@@ -1,4 +1,4 @@
-"""What the owner has to change in the manifest once a pair is a single database again."""
+"""What the owner has to change in the manifest or the Helm upgrade after a conversion to or from a pair."""
 
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import LABEL_ROLE, ROLE_ACTIVE
@@ -20,3 +20,15 @@ def explain_single_manifest(workload: Workload, *, is_adopted: bool) -> str:
     if any(each != HIDE_SAVED for each in server.get("args") or ()):
         text += f" Add {HIDE_SAVED} to the server's `args`, or it lists that directory as a database."
     return text
+
+
+def explain_helm_route(workload: Workload) -> str:
+    argument = f"--post-renderer-args {workload.namespace}/{workload}"
+    return (
+        "From now on, upgrade the release with hamgr's post-renderer. With Helm 3, add this to each `helm upgrade`:\n"
+        f"  --post-renderer hamgr --post-renderer-args post-render {argument}\n"
+        "With Helm 4, install it once:\n"
+        "  hamgr post-render --write-plugin ~/.hamgr-helm && helm plugin install ~/.hamgr-helm\n"
+        "and add this to each `helm upgrade`:\n"
+        f"  --post-renderer hamgr {argument}\n"
+    )

@@ -18,6 +18,7 @@ from hamgr.kube.objects import POD
 from hamgr.protect.workloads.workload import Workload, parse_reference
 
 _MOST = 20
+BY_CALLER = "next pods, with your rights"
 
 
 def rehearse_as_caller(where: Target, known: Iterable[Finding]) -> list[Finding]:

@@ -9,11 +9,11 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from hamgr.api.requests import TargetRole
+from hamgr.cli.disks.subject import Subject, find_object, refusing
 from hamgr.cli.restore.checks import check_creation, list_claim_users
 from hamgr.cli.restore.preparation import delete_claim
 from hamgr.cli.restore.record import Record, copy_claim, invent_claim, make_claim, read_record
 from hamgr.cli.restore.swap import begin_swap, end_swap, swap_disk
-from hamgr.cli.snapshots.subject import Subject, find_object, refusing
 from hamgr.kube.claim_marks import ANNOTATION_COPY, STALE
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.objects import (

@@ -15,19 +15,6 @@ from hamgr.cli.handover import connect_to_kubernetes
 from hamgr.files import MAX_DOCUMENT_BYTES, read_stream
 from hamgr.kube.connection import KubeConfig
 from hamgr.resources.adoption.rendered import patch_manifests
-from hamgr.resources.adoption.workload import Workload
-
-
-def explain_helm_route(workload: Workload) -> str:
-    argument = f"--post-renderer-args {workload.namespace}/{workload}"
-    return (
-        "From now on, upgrade the release with hamgr's post-renderer. With Helm 3, add this to each `helm upgrade`:\n"
-        f"  --post-renderer hamgr --post-renderer-args post-render {argument}\n"
-        "With Helm 4, install it once:\n"
-        "  hamgr post-render --write-plugin ~/.hamgr-helm && helm plugin install ~/.hamgr-helm\n"
-        "and add this to each `helm upgrade`:\n"
-        f"  --post-renderer hamgr {argument}\n"
-    )
 
 
 def _is_helm_3() -> bool:

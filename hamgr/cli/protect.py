@@ -18,13 +18,13 @@ from hamgr.api.status import StatusDoc, WorkloadStatus, some_of
 from hamgr.api.verdict import Verdict, Verdicts
 from hamgr.cli.absence import Absence, open_preview, open_running_store
 from hamgr.cli.connection import Target, find_own_namespace, open_store, target
-from hamgr.cli.doctor import BY_CALLER, DIAGNOSIS_S
+from hamgr.cli.current_status import fetch_checked
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user, translate_errors
-from hamgr.cli.leader_client import ask_through, confirm
+from hamgr.cli.leader_client import DIAGNOSIS_S, ask_through, confirm
 from hamgr.cli.name_check import published
 from hamgr.cli.output import full_option, output_option, print_result
-from hamgr.cli.own_checks import rehearse_as_caller
+from hamgr.cli.own_checks import BY_CALLER, rehearse_as_caller
 from hamgr.cli.protect_all import Selection, list_plan, list_results, select_workloads
 from hamgr.cli.protect_fix import WRITE_PROBE_PRICE, Fix
 from hamgr.cli.protect_report import (
@@ -39,7 +39,7 @@ from hamgr.cli.render.short_doctor import list_corrections
 from hamgr.cli.restart_wait import list_pods
 from hamgr.cli.retention import Retention, retain_option
 from hamgr.cli.screen import fitted, say, wants_short_form
-from hamgr.cli.status import fetch_checked
+from hamgr.cli.workload_object import read_object
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
@@ -47,10 +47,10 @@ from hamgr.kube.namespaces import is_deleted
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.volumes import Claim
-from hamgr.kube.workloads import LABEL_PROTECT, PROTECTED, format_id
+from hamgr.kube.workloads import LABEL_PROTECT, PROTECTED
 from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
 from hamgr.protect.workloads.replacement import FAILOVER_LOSES, describe_failover_price
-from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload, parse_reference
+from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload
 from hamgr.resources.adoption.workload import Patch
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
@@ -74,22 +74,6 @@ def _label_options[F: Callable[..., Any]](function: F) -> F:
     ):
         function = option(function)
     return function
-
-
-def read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, str]:
-    """Return the object's kind, the object and its name in the status."""
-    try:
-        given, kind, name = parse_reference(reference)
-    except ValueError as error:
-        raise CommandError(str(error), Exit.USAGE) from None
-    if given and namespace not in ("", given):
-        raise CommandError(f"{reference} names namespace {given}, but -n names {namespace}", Exit.USAGE)
-    namespace = given or namespace or find_namespace(kube.config)
-    try:
-        return kind, kube.get(kind.path(name, namespace)), format_id(namespace, kind, name)
-    except NotFound:
-        text = f"{reference} does not exist in namespace {namespace}: check the name, or add -n NAMESPACE"
-        raise CommandError(text, Exit.NO_OBJECT) from None
 
 
 def _await_status(store: Store, is_shown: Callable[[StatusDoc], bool]) -> bool:

@@ -13,10 +13,10 @@ from hamgr.cli.handover import (
     warn,
 )
 from hamgr.cli.leader_client import confirm
+from hamgr.cli.manifest_edits import explain_helm_route
 from hamgr.cli.output import full_option
 from hamgr.cli.pair_claims import PairClaims
 from hamgr.cli.pair_preview import FAILOVERS, describe_details, describe_pair, summarize_pair
-from hamgr.cli.post_render import explain_helm_route
 from hamgr.cli.printed_steps import render_steps
 from hamgr.cli.retention import Retention, retain_option
 from hamgr.cli.screen import fitted, wants_short_form

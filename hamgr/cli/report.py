@@ -15,13 +15,12 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from typing import Any
 lazy from importlib.metadata import PackageNotFoundError, version
 
 import click
-lazy import yaml
 
 from hamgr import __version__
 from hamgr.api.exits import Exit
@@ -29,18 +28,18 @@ from hamgr.api.incident import seconds
 from hamgr.api.incidents import incidents
 from hamgr.api.requests import ListSnapshots
 from hamgr.api.status import complete
-from hamgr.cib.fence_parameters import is_secret
+from hamgr.cli.checkup import render_full_doctor
 from hamgr.cli.cloud_facts import collect_cloud_facts
+from hamgr.cli.cluster_secrets import list_secrets, parse_documents, private_parameters
 from hamgr.cli.connection import Target, open_kube, open_store, target
-from hamgr.cli.doctor import render_full_doctor
 from hamgr.cli.exits import CommandError
-from hamgr.cli.incident import read_incidents
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, output_option
-from hamgr.cli.overrides import listed
+from hamgr.cli.override_list import list_overrides
 from hamgr.cli.param_types import Moment
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.cli.render.events import render_event
 from hamgr.cli.render.incident import render_incident
 from hamgr.cli.render.status import render_status
@@ -53,9 +52,7 @@ from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, SECRET, STATEFUL_SET, Kind, Obj, name_of
 from hamgr.kube.quoted import find_passwords
-from hamgr.masking import READ, Mask, is_secret_name, secrets_in
-from hamgr.nesting import load_yaml
-from hamgr.resources.executor.registry import Registry, UnknownAgent
+from hamgr.masking import Mask, is_secret_name
 from hamgr.resources.planner import codec
 from hamgr.resources.planner.published import ACTIVITY
 from hamgr.resources.planner.redaction import redact_snapshot
@@ -138,9 +135,9 @@ def collect(store: Store, since: float | None, where: Target) -> Report:
     """Everything; what cannot be had is left out and named."""
     connect = partial(open_kube, where)
     kept = history(store)
-    documents = _documents(kept)
+    documents = parse_documents(kept)
     trouble = _read_secrets(connect, sorted({name for document in documents for name in secrets_named(document)}))
-    made = Report(ReportMask([*_list_secrets(kept), *_read_workload_passwords(store, connect)]))
+    made = Report(ReportMask([*list_secrets(kept), *_read_workload_passwords(store, connect)]))
     if trouble:
         made.missing.append(f"Kubernetes' Secrets, read to mask their values: {trouble}")
     parts: Sequence[tuple[str, Callable[[Store, float, Report], None]]] = (
@@ -165,15 +162,6 @@ def collect(store: Store, since: float | None, where: Target) -> Report:
 
 
 # --- secrets -----------------------------------------------------------------------------------------------------
-
-
-def mask_for(kept: Sequence[Revision]) -> Mask:
-    """Return a mask for the secrets of these cluster files, and the Secrets that this process has read."""
-    return Mask(_list_secrets(kept))
-
-
-def _list_secrets(kept: Sequence[Revision]) -> list[str]:
-    return [*(value for document in _documents(kept) for value in secrets_of(document)), *READ.values()]
 
 
 def _read_workload_passwords(store: Store, connect: Callable[[], Kube]) -> set[str]:
@@ -201,32 +189,6 @@ def _read_workloads(kube: Kube, kind: Kind, namespace: str, names: Collection[st
     for name in sorted(names):
         with suppress(NotFound, Forbidden):
             yield kube.get(kind.path(name, namespace), timeout_s=_SECRET_S)
-
-
-def _documents(kept: Sequence[Revision]) -> list[Mapping[str, Any]]:
-    return [document for one in kept if isinstance(document := _plain(one.text), Mapping)]
-
-
-def _plain(text: str) -> Any:
-    """A cluster file as plain values, be it valid or not; None when it is no YAML: then the masks for names do."""
-    try:
-        return load_yaml(text, as_text=True)
-    except yaml.YAMLError:
-        return None
-
-
-def secrets_of(document: Mapping[str, Any]) -> Iterator[str]:
-    """The secrets that a cluster file has in it: by their names, by what agents say of theirs, all parameters of fence
-    devices that may be one, and what follows the host in webhooks' URLs."""
-    private = private_parameters()
-    yield from secrets_in(document, lambda name: name in private or is_secret_name(name))
-    fencing = document.get("fencing")
-    for device in (fencing.get("devices") if isinstance(fencing, Mapping) else None) or ():
-        yield from secrets_in(device.get("params") if isinstance(device, Mapping) else None, is_secret)
-    for alert in document.get("alerts") or ():
-        webhook = str(alert.get("webhook", "")) if isinstance(alert, Mapping) else ""
-        if path := webhook.partition("://")[2].partition("/")[2]:
-            yield path
 
 
 def secrets_named(document: Any, namespace: str = "") -> Iterator[tuple[str, str]]:
@@ -263,18 +225,6 @@ def _read_secrets(connect: Callable[[], Kube], names: Sequence[tuple[str, str]])
     finally:
         kube.close()
     return ""
-
-
-@cache
-def private_parameters() -> frozenset[str]:
-    """The parameters that any installed agent declares private."""
-    registry, found = Registry(), set()
-    for name in registry.names():
-        try:
-            found |= {parameter.name for parameter in registry.get(name).metadata.parameters if parameter.private}
-        except UnknownAgent:  # one that cannot be loaded declares nothing
-            continue
-    return frozenset(found)
 
 
 # --- the parts ---------------------------------------------------------------------------------------------------
@@ -333,7 +283,9 @@ def _configuration(kept: Sequence[Revision], made: Report) -> None:
 
 def _overrides(store: Store, _since: float, made: Report) -> None:
     live = read_live(store)
-    made.document("overrides.json", [asdict(one) for one in listed(live.overrides, live.cluster_file.to_live_cib())])
+    made.document(
+        "overrides.json", [asdict(one) for one in list_overrides(live.overrides, live.cluster_file.to_live_cib())]
+    )
 
 
 def _records(store: Store, _since: float, made: Report) -> None:

@@ -16,7 +16,7 @@ from hamgr.cli.leader_client import ask_through, confirm, inform
 from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document
 from hamgr.cli.rolling_restart import await_restart, list_rejections
-from hamgr.cli.upgrade_tables import describe_failures, describe_upgrades, request_upgrade
+from hamgr.cli.table_upgrades import describe_failures, describe_upgrades, request_upgrade
 from hamgr.cli.waiting import StartFailed
 from hamgr.cli.workload_names import find_parts
 from hamgr.cluster.pod_specs import source_of

@@ -17,6 +17,7 @@ from hamgr.cli import configured
 from hamgr.cli.completion import OPTION, RESOURCE
 from hamgr.cli.configured import BUILT_IN, Rule, Setting
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import Live, read_live
 from hamgr.cli.name_check import is_in_given_namespace
@@ -25,7 +26,6 @@ from hamgr.cli.render.config import operation
 from hamgr.cli.render.instances import list_instances, name_by_workload
 from hamgr.cli.render.table import table
 from hamgr.cli.screen import wants_short_form
-from hamgr.cli.status import fetch
 from hamgr.cli.workload_names import AS_SERVER, AS_WHOLE
 from hamgr.cluster.tree import has_resources
 from hamgr.clusterfile.agents import name_of, registry_name

@@ -4,17 +4,15 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Callable
 from contextlib import closing
 
 import click
 
-from hamgr.api.codes import NODE_UNHEARD, NOT_CHECKED
 from hamgr.api.exits import Exit
-from hamgr.api.status import DRY_RUNS_PER_S, UNKNOWN, VERDICTS, StatusDoc, complete, judge_health
+from hamgr.api.status import UNKNOWN, VERDICTS, StatusDoc, complete, judge_health
 from hamgr.api.verdict import Verdicts
 from hamgr.cli.connection import open_store, store_config, target
-from hamgr.cli.current_status import NEW_LEADER, fetch
+from hamgr.cli.current_status import fetch, fetch_after_handover
 from hamgr.cli.exits import CommandError
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Seconds
@@ -28,11 +26,7 @@ lazy from hamgr.cli.connection import Target
 lazy from hamgr.cli.lost_zones import explain_lost_zones
 lazy from hamgr.store.store import Store
 
-__all__ = ["fetch", "fetch_checked", "status"]
-
-_HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
-_AGAIN_S = 0.1
-_QUIET_S = 3.0
+_LOOK_S = 0.5
 _UNHEARD_S = 12.0  # a kubelet renews its Lease every ten seconds
 
 
@@ -86,7 +80,7 @@ def _now(target: Target) -> tuple[StatusDoc, bool]:
         return doc, True
     store = open_store(target)
     try:
-        return _fetch_after_handover(store)
+        return fetch_after_handover(store)
     finally:
         store.close()
 
@@ -96,42 +90,10 @@ def _fetch_known(target: Target) -> StatusDoc:
     until = time.monotonic() + _UNHEARD_S
     with closing(open_store(target)) as store:
         while True:
-            doc = _fetch_after_handover(store)[0]
+            doc = fetch_after_handover(store)[0]
             if render_oneline(doc)[1] != UNKNOWN or time.monotonic() > until:
                 return doc
-            time.sleep(5 * _AGAIN_S)
-
-
-def _fetch_after_handover(store: Store) -> tuple[StatusDoc, bool]:
-    """As `fetch`, but wait out the moment in which one leader hands over to the next."""
-    until = time.monotonic() + _HANDOVER_S
-    while True:
-        doc, led = fetch(store)
-        changing = not led or any(finding.code == NEW_LEADER for finding in doc.found)
-        if not changing or time.monotonic() > until:
-            return doc, led
-        time.sleep(_AGAIN_S)
-
-
-def fetch_checked(
-    store: Store, is_wanted: Callable[[str], bool] = bool, patience_s: float = 10.0, notice: str = ""
-) -> StatusDoc:
-    """Return the status once the leader has checked the wanted workloads and resources, or after that time.
-
-    It does not wait for more workloads than the leader could check in that time.
-    notice: printed once if the wait takes more than a few seconds.
-    """
-    began = time.monotonic()
-    while True:
-        doc, waited_s = _fetch_after_handover(store)[0], time.monotonic() - began
-        unknown = (each for each in (*doc.found, *doc.notices) if each.code in (NOT_CHECKED, NODE_UNHEARD))
-        codes = [each.code for each in unknown if is_wanted(each.resource)]
-        if waited_s > patience_s or not codes or codes.count(NOT_CHECKED) > patience_s * DRY_RUNS_PER_S:
-            return doc
-        if notice and waited_s > _QUIET_S:
-            click.echo(notice, err=True)
-            notice = ""
-        time.sleep(2 * _AGAIN_S)
+            time.sleep(_LOOK_S)
 
 
 def _as_document(doc: StatusDoc, led: bool, output: str) -> str:

@@ -11,9 +11,8 @@ from hamgr.api.status import StatusDoc
 from hamgr.cib import history
 from hamgr.cli.change import Change, check_file
 from hamgr.cli.cluster_file import read_valid
-from hamgr.cli.doctor import DIAGNOSIS_S
 from hamgr.cli.exits import CommandError
-from hamgr.cli.leader_client import ask_through, inform
+from hamgr.cli.leader_client import DIAGNOSIS_S, ask_through, inform
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT

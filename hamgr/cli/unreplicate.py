@@ -21,7 +21,7 @@ from hamgr.cli.pair_claims import PairClaims
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.restore.record import Record
 from hamgr.cli.screen import fitted, wants_short_form
-from hamgr.cli.use_disk import start_on_disk
+from hamgr.cli.single_server import start_on_disk
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import name_of
 from hamgr.resources.adoption import unreplicating

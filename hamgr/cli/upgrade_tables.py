@@ -1,20 +1,18 @@
 """`hamgr upgrade-tables`: upgrade the system tables of a pair's servers after a new release series."""
 
-from collections.abc import Sequence
 from contextlib import closing
 
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import TableUpgrade, TableUpgrades, UpgradeTables
+from hamgr.api.requests import TableUpgrades
 from hamgr.api.wire import to_value
 from hamgr.cli.completion import RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.leader_client import TIMEOUT_S, ask_through
 from hamgr.cli.output import TEXT, as_document, output_option
+from hamgr.cli.table_upgrades import describe_failures, describe_upgrades, request_upgrade
 from hamgr.cli.workload_names import AS_SERVER
-from hamgr.store.store import Store
 
 
 @click.command()
@@ -36,19 +34,3 @@ def upgrade_tables(ctx: click.Context, resource: str, output: str) -> int:
     if output == TEXT:
         click.echo(describe_upgrades(servers) or "The system tables need no upgrade.")
     return Exit.OK
-
-
-def request_upgrade(store: Store, server: str) -> tuple[TableUpgrade, ...]:
-    """Raises as `ask_through`."""
-    return ask_through(store, UpgradeTables(server), UpgradeTables.LIMIT_S + TIMEOUT_S).servers
-
-
-def describe_failures(servers: Sequence[TableUpgrade]) -> str:
-    failed = (each for each in servers if each.error)
-    return "; ".join(f"cannot upgrade the system tables of {each.server}: {each.error}" for each in failed)
-
-
-def describe_upgrades(servers: Sequence[TableUpgrade]) -> str:
-    """Return an empty string if no server needed an upgrade."""
-    series = next((each.upgraded_to for each in servers if each.upgraded_to), "")
-    return series and f"The system tables are upgraded to MariaDB {series}."

@@ -63,7 +63,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "drain": ("hamgr.cli.drain", "drain", "Move hamgr's resources off a node, before `kubectl drain`."),
     "attribute": ("hamgr.cli.nodes", "attribute", "Read and set attributes of nodes."),
     "ticket": ("hamgr.cli.tickets", "ticket", "Show, grant and revoke tickets."),
-    "wait": ("hamgr.cli.waiting", "wait", "Wait until the cluster is idle."),
+    "wait": ("hamgr.cli.wait", "wait", "Wait until the cluster is idle."),
     "agents": ("hamgr.cli.agents", "agents", "List resource agents, or describe one."),
     "version": ("hamgr.cli.version", "version", "Show the version of this command and of each hamgrd."),
     "accept": ("hamgr.cli.accept", "accept", "Accept a warning that is meant to stay, so that drills run."),

@@ -1,4 +1,4 @@
-"""`hamgr wait`, and `--wait` of all verbs that start something: until nothing is under way any more."""
+"""Waits until nothing is under way any more, for `hamgr wait` and the option `--wait`."""
 
 import time
 from collections.abc import Callable
@@ -8,10 +8,8 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, Rest
-from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import TIMEOUT_S, ask_through
-from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.typed_workload import name_typed_later
 from hamgr.store.store import Store
@@ -39,24 +37,6 @@ def wait_option[F: Callable[..., Any]](function: F) -> F:
         help="Return when it is carried out, or fail after TIME.  [default TIME: 5min]",
     )
     return option(function)
-
-
-@click.command()
-@click.option("--timeout", type=Span(), default=f"{USUAL_S:g}s", show_default="5min", help="Time limit.")
-@output_option()
-@click.pass_context
-def wait(ctx: click.Context, timeout: float, output: str) -> int:
-    """Wait until earlier requests have been carried out and no fence is running."""
-    store = open_store(target(ctx))
-    try:
-        until_rest(store, timeout)
-    except StartFailed as failure:  # at rest it is, and nothing was ordered here
-        click.echo(str(failure), err=True)
-    finally:
-        store.close()
-    if output != TEXT:
-        click.echo(as_document({"at-rest": True}, output))
-    return Exit.OK
 
 
 def until_rest(

@@ -13,6 +13,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.current_status import fetch_checked
 from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import find_workload, require_node, split_resource_and_node
 from hamgr.cli.output import TEXT, as_document, full_option, output_option
@@ -21,7 +22,6 @@ from hamgr.cli.render.adopted import AdoptedView
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
 from hamgr.cli.screen import fitted, wants_short_form
-from hamgr.cli.status import fetch_checked
 from hamgr.cli.typed_workload import get_typed, name_typed
 from hamgr.cli.workload_names import AS_SERVER, find_parts
 from hamgr.store.store import Store

@@ -12,9 +12,9 @@ from hamgr.api.healing import is_healing
 from hamgr.api.short_ids import shorten_ids
 from hamgr.api.status import CRITICAL, StatusDoc, WorkloadStatus, failing, judge_health, some_of
 from hamgr.api.verdict import Verdicts
-from hamgr.cli.events import is_routine_scheduling
 from hamgr.cli.render.adopted import list_views
 from hamgr.cli.render.disks import list_columns, list_disks
+from hamgr.cli.render.events import is_routine_scheduling
 from hamgr.cli.render.incident import list_interrupted, outage_in_short
 from hamgr.cli.render.incident_html import STYLE, article
 from hamgr.cli.render.problems import list_short_warnings

@@ -15,7 +15,7 @@ from hamgr.fencing.fencer.status_view import as_status
 from hamgr.store.eventlog import load_events
 from hamgr.store.revisions import Revision, history
 from hamgr.store.store import Store
-lazy from hamgr.cli.report import mask_for
+lazy from hamgr.cli.cluster_secrets import mask_for
 
 STATUS = "status"
 

@@ -4,7 +4,7 @@ import pytest
 from fixtures.live_cluster import stays
 
 from hamgr.api.incident import seconds
-from hamgr.cli.incident import read_incidents
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.fencing.fencer.records import Outcome, Phase
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]

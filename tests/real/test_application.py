@@ -18,7 +18,7 @@ from fixtures.sick_nodes import filtering
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.api.incident import EndedSessions
-from hamgr.cli.incident import read_incidents
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, POD
 from hamgr.kube.pods import is_ready, node_of

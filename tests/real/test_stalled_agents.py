@@ -12,7 +12,7 @@ from fixtures.story_databases import MariaDB
 from hamgr_sandbox import processes
 from hamgr_sandbox.network import Peer
 
-from hamgr.cli.incident import read_incidents
+from hamgr.cli.recorded_incidents import read_incidents
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 

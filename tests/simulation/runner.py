@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import structlog
 
-from hamgr.cli.incident import read_incidents
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.daemon.preload import load_lazy_imports
 from hamgr.kubestore.store import _KubeWatch
 from hamgr.resources.executor.registry import Registry

@@ -5,12 +5,14 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 
 from hamgr.api.events import Event
+from hamgr.api.names import FENCING_ID
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time
 
 _NUMBERS = re.compile(r"\d+(\.\d+)?")
 _LONGEST_ROUND = 6  # events that come again and again together: a transition with its decisions and how it ended
 _FEWEST = 3
+_INTERNAL_CODES = ("transition", "transition_ended", "took_over")
 
 
 def render_event(event: Event, zone: tzinfo | None = None) -> str:
@@ -46,3 +48,7 @@ def _round_at(kinds: Sequence[object], at: int) -> tuple[int, int]:
         if times >= _FEWEST:
             return length, times
     return 1, 1
+
+
+def is_routine_scheduling(event: Event) -> bool:
+    return event.level == "info" and (event.code in _INTERNAL_CODES or event.resource == FENCING_ID)

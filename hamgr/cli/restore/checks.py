@@ -2,9 +2,9 @@
 
 from contextlib import suppress
 
+from hamgr.cli.disks.obstacles import check_controller
+from hamgr.cli.disks.subject import Subject, list_fitting_nodes, list_snapshots
 from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, is_snapshot_source
-from hamgr.cli.snapshots.obstacles import check_controller
-from hamgr.cli.snapshots.subject import Subject, list_fitting_nodes, list_snapshots
 from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 from hamgr.kube.errors import AlreadyExists, Forbidden, Invalid
 from hamgr.kube.gateway import Kube

@@ -10,6 +10,8 @@ import click
 from hamgr.api.exits import Exit
 from hamgr.api.incident import text_of
 from hamgr.cli.connection import target
+from hamgr.cli.disks.options import check_source_name, workload_options
+from hamgr.cli.disks.subject import Subject, find_object, read_claim, read_workload, refusing, uses_claim
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user, translate_errors
 from hamgr.cli.leader_client import confirm
@@ -32,8 +34,6 @@ from hamgr.cli.restore.swap import (
 )
 from hamgr.cli.restore.wording import advise_resuming, describe_result, describe_resumption, spell_discard, spell_undo
 from hamgr.cli.screen import fitted, say
-from hamgr.cli.snapshots.command import check_source_name, workload_options
-from hamgr.cli.snapshots.subject import Subject, find_object, read_claim, read_workload, refusing, uses_claim
 from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, annotations_of, is_terminating, name_of, uid_of

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from hamgr.cli.snapshots.subject import Subject
+from hamgr.cli.disks.subject import Subject
 from hamgr.doctor.lenders import find_manager
 from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Forbidden, NotFound

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from hamgr.cli.disks.new_disk import make_claim_spec, recall_claim_spec
+from hamgr.cli.disks.subject import Subject, find_object, list_fitting_nodes
 from hamgr.cli.restore.checks import NO_NODE, check_creation, check_volume, check_workload
 from hamgr.cli.restore.preparation import SELECTED_NODE, find_staging_claim
 from hamgr.cli.restore.record import Record, copy_claim, invent_claim, make_claim, name_staging_claim
 from hamgr.cli.restore.sources import KeptVolume, Source, name_time
 from hamgr.cli.restore.steps import is_snapshot_source
-from hamgr.cli.snapshots.new_disk import make_claim_spec, recall_claim_spec
-from hamgr.cli.snapshots.subject import Subject, find_object, list_fitting_nodes
 from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError, find_server_image
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ZONE

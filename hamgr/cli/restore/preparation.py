@@ -4,13 +4,13 @@ import time
 from contextlib import suppress
 
 from hamgr.api.incident import text_of
+from hamgr.cli.disks.new_disk import explain_pending, read_ready_snapshot
+from hamgr.cli.disks.subject import Subject, find_object
 from hamgr.cli.restore.checks import check_volume
 from hamgr.cli.restore.record import name_staging_claim
 from hamgr.cli.restore.reservation import ANNOTATION_ORIGIN
 from hamgr.cli.restore.sources import KeptVolume, Source
 from hamgr.cli.screen import say
-from hamgr.cli.snapshots.new_disk import explain_pending, read_ready_snapshot
-from hamgr.cli.snapshots.subject import Subject, find_object
 from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError
 from hamgr.kube.errors import AlreadyExists, Conflict, NotFound
 from hamgr.kube.gateway import Kube

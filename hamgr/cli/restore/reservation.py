@@ -3,8 +3,8 @@
 from contextlib import suppress
 
 from hamgr.api.incident import text_of
+from hamgr.cli.disks.subject import Subject, find_claim_template, find_object
 from hamgr.cli.restore.record import STAGING_PREFIX, Record
-from hamgr.cli.snapshots.subject import Subject, find_claim_template, find_object
 from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube

@@ -5,12 +5,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from hamgr.api.incident import text_of
+from hamgr.cli.disks.new_disk import read_ready_snapshot
+from hamgr.cli.disks.subject import Subject, find_object, find_snapshot, list_all_snapshots
 from hamgr.cli.render.table import table
 from hamgr.cli.render.times import name_moment
 from hamgr.cli.restore.record import name_staging_claim
 from hamgr.cli.restore.reservation import ANNOTATION_ORIGIN, read_capacity, read_data_time
-from hamgr.cli.snapshots.new_disk import read_ready_snapshot
-from hamgr.cli.snapshots.subject import Subject, find_object, find_snapshot, list_all_snapshots
 from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError
 from hamgr.kube.claim_marks import ANNOTATION_COPY, STALE
 from hamgr.kube.gateway import Kube

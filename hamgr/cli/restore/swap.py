@@ -4,6 +4,9 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
+from hamgr.cli.disks.new_disk import explain_pending
+from hamgr.cli.disks.revisions import annotate_revisions
+from hamgr.cli.disks.subject import Subject, find_object, has_pod_for
 from hamgr.cli.polling import await_no_reason
 from hamgr.cli.restart_wait import has_seen_template
 from hamgr.cli.restore.checks import is_own_pod, list_claim_users, list_unready_snapshots
@@ -12,9 +15,6 @@ from hamgr.cli.restore.record import SWAPPED, Record, make_claim, read_record
 from hamgr.cli.restore.reservation import correct_capacity, release_others, reserve_volume, withdraw_choice
 from hamgr.cli.restore.steps import Reading, Step, choose_step, is_snapshot_source
 from hamgr.cli.screen import say
-from hamgr.cli.snapshots.new_disk import explain_pending
-from hamgr.cli.snapshots.revisions import annotate_revisions
-from hamgr.cli.snapshots.subject import Subject, find_object, has_pod_for
 from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError
 from hamgr.kube.claim_marks import ANNOTATION_COPY
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, NotFound

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
+from hamgr.cli.disks.subject import Subject, find_claim_template, find_object, has_pod_for
 from hamgr.cli.restore.record import Record, name_staging_claim
-from hamgr.cli.snapshots.subject import Subject, find_claim_template, find_object, has_pod_for
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, annotations_of, name_of
 from hamgr.kube.occupants import parse_amount

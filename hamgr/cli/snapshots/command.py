@@ -1,10 +1,7 @@
 """The command line of `hamgr snapshot`."""
 
-import re
 import time
-from collections.abc import Callable
 from contextlib import closing
-from typing import Any
 
 import click
 
@@ -13,15 +10,16 @@ from hamgr.api.incident import text_of
 from hamgr.api.spans import span
 from hamgr.cli.absence import open_running_store
 from hamgr.cli.connection import Target, open_store, target
+from hamgr.cli.disks.obstacles import explain_lasting_obstacle
+from hamgr.cli.disks.options import check_source_name, workload_options
+from hamgr.cli.disks.subject import Subject, list_snapshots, read_claim, read_subject, read_workload, refusing
 from hamgr.cli.kubernetes import open_as_user
-from hamgr.cli.output import TEXT, output_option, print_result
+from hamgr.cli.output import TEXT, print_result
 from hamgr.cli.param_types import Span
 from hamgr.cli.scratch import SNAPSHOT_TEST, clean_scratches, find_scratches
 from hamgr.cli.screen import fitted, say
 from hamgr.cli.snapshots.listing import describe_snapshot, tabulate_snapshots
-from hamgr.cli.snapshots.obstacles import explain_lasting_obstacle
 from hamgr.cli.snapshots.scheduling import await_leader, find_protected, list_holders, write_annotations
-from hamgr.cli.snapshots.subject import Subject, list_snapshots, read_claim, read_subject, read_workload, refusing
 from hamgr.cli.snapshots.taking import list_limits, read_class, take_snapshot
 from hamgr.cli.snapshots.testing import choose_snapshot, try_snapshot
 from hamgr.doctor.lenders import find_manager
@@ -51,21 +49,6 @@ class SnapshotGroup(click.Group):
         elif args and args[0] not in self.commands and (args[0].startswith("-") or "/" in args[0] or len(args) == 1):
             args = [TAKE, *args]
         return super().parse_args(ctx, args)
-
-
-def workload_options[F: Callable[..., Any]](function: F) -> F:
-    namespace = click.option(
-        "-n", "--namespace", default="", help="The workload's namespace.  [default: the kubeconfig's]"
-    )
-    return namespace(output_option()(function))
-
-
-def check_source_name(_ctx: click.Context, _option: click.Parameter, value: str) -> str:
-    """Return a snapshot's name, or pv/NAME. It becomes part of a request's path."""
-    found = re.fullmatch(r"(?:(pv|persistentvolume)/|volumesnapshot[\w.]*/|vs/)?([a-z0-9][a-z0-9.-]{0,252})", value)
-    if value and found is None:
-        raise click.BadParameter(f"{value[:80]!r} is not the name of a snapshot or a volume")
-    return f"pv/{found[2]}" if found and found[1] else found[2] if found else ""
 
 
 def _check_interval(_ctx: click.Context, _option: click.Parameter, value: str) -> str:

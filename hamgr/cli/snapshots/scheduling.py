@@ -5,10 +5,10 @@ from collections.abc import Mapping
 
 from hamgr.api.codes import SNAPSHOT_FAILED
 from hamgr.api.exits import Exit
+from hamgr.cli.disks.revisions import annotate_revisions
+from hamgr.cli.disks.subject import Subject
 from hamgr.cli.exits import CommandError
 from hamgr.cli.name_check import published
-from hamgr.cli.snapshots.revisions import annotate_revisions
-from hamgr.cli.snapshots.subject import Subject
 from hamgr.keep_data.snapshots.schedule import Schedule
 from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.gateway import Kube

@@ -4,10 +4,10 @@ import time
 from collections.abc import Iterator
 
 from hamgr.api.exits import Exit
+from hamgr.cli.disks.subject import Subject
 from hamgr.cli.exits import CommandError
 from hamgr.cli.polling import await_no_reason
 from hamgr.cli.screen import say
-from hamgr.cli.snapshots.subject import Subject
 from hamgr.keep_data.snapshots.snapshot import (
     CONFIRMED_WITHIN_S,
     MANUAL,

@@ -5,14 +5,14 @@ import time
 from functools import cache
 
 from hamgr.api.incident import text_of
+from hamgr.cli.disks.new_disk import explain_pending, make_claim_spec, read_ready_snapshot, recall_claim_spec
+from hamgr.cli.disks.subject import Subject, find_object, list_snapshots
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.render.times import name_moment
 from hamgr.cli.scratch import REMOVAL_S, SNAPSHOT_TEST, Scratch, begin_scratch, remove_scratches
 from hamgr.cli.screen import say
 from hamgr.cli.snapshots.copy_pod import NO_SIDECARS, Copy, find_server, make_copy
-from hamgr.cli.snapshots.new_disk import explain_pending, make_claim_spec, read_ready_snapshot, recall_claim_spec
-from hamgr.cli.snapshots.subject import Subject, find_object, list_snapshots
 from hamgr.keep_data.snapshots.snapshot import ANNOTATION_TEST_SECONDS, ANNOTATION_TESTED, Snapshot, SnapshotError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, POD, PVC, Obj, uid_of

@@ -16,16 +16,16 @@ from hamgr.api.requests import AnnounceTrial, EndDrill
 from hamgr.api.status import StatusDoc, some_of
 from hamgr.cli.absence import open_running_store
 from hamgr.cli.connection import Target, open_store
+from hamgr.cli.current_status import fetch_checked
 from hamgr.cli.effective import read_settings
 from hamgr.cli.exits import CommandError
-from hamgr.cli.incident import read_incidents
 from hamgr.cli.kubectl_words import given_namespace
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import confirm, inform
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document
-from hamgr.cli.protect import read_object
 from hamgr.cli.published import PublishedStore
+from hamgr.cli.recorded_incidents import read_incidents
 from hamgr.cli.scratch import (
     REMOVAL_S,
     TRIAL,
@@ -36,7 +36,6 @@ from hamgr.cli.scratch import (
     remove_scratches,
 )
 from hamgr.cli.screen import fitted, say
-from hamgr.cli.status import fetch_checked
 from hamgr.cli.trial.model import Model, read_model
 from hamgr.cli.trial.node_choice import choose_node, explain_writers, list_other_pods
 from hamgr.cli.trial.render import render_html, render_text
@@ -44,6 +43,7 @@ from hamgr.cli.trial.result import Result, find_outage, judge_trial
 from hamgr.cli.trial.scratch import create_objects
 from hamgr.cli.trial.start import SETUP_S, start_database
 from hamgr.cli.trial.watch import ATTACHED, DETACHED, DETACHING, LOST, SERVING, Watch
+from hamgr.cli.workload_object import read_object
 from hamgr.clusterfile.fencing import levels_for
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube

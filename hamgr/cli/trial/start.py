@@ -7,9 +7,8 @@ from hamgr.api.codes import YES, look_up
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckProtection
 from hamgr.api.verdict import Verdicts
-from hamgr.cli.doctor import DIAGNOSIS_S
 from hamgr.cli.exits import CommandError
-from hamgr.cli.leader_client import ask_through
+from hamgr.cli.leader_client import DIAGNOSIS_S, ask_through
 from hamgr.cli.name_check import published
 from hamgr.cli.polling import await_no_reason
 from hamgr.cli.scratch import Scratch

@@ -94,7 +94,7 @@ def leader(store, leadership):
 
 
 def test_a_leader_that_gives_way_to_another_one_is_no_alarm(store, leadership, capsys, monkeypatch):
-    monkeypatch.setattr("hamgr.cli.status._HANDOVER_S", 60.0)
+    monkeypatch.setattr("hamgr.cli.current_status._HANDOVER_S", 60.0)
     doc = StatusDoc("sandbox", leader="n1", quorum=True, nodes=(NodeStatus("n1", online=True),))
     leadership.fenced_txn(puts={"status": doc.to_value(), "members/n1": {"node": "n1"}})
     leadership.resign()

@@ -61,12 +61,12 @@ def test_a_drill_waits_for_the_first_check_of_a_workload_instead_of_refusing(mon
     checked = StatusDoc("shop", leader="n1", token=7)
     unchecked = checked.with_more([Finding("not-checked", "db is not checked yet", resource="db")])
     answers = iter([(unchecked, True), (checked, True)])
-    monkeypatch.setattr("hamgr.cli.status.fetch", lambda _: next(answers))
+    monkeypatch.setattr("hamgr.cli.current_status.fetch", lambda _: next(answers))
     assert _require_whole(None) == 7
 
 
 @pytest.mark.parametrize("code", ["disk-low", "snapshot-failed", "snapshot-late", "dump-failed", "dump-overdue"])
 def test_a_warning_about_space_or_backups_stops_no_drill(monkeypatch, code):
     status = StatusDoc("shop", leader="n1", token=7).with_more([Finding(code, "it is wrong", resource="db")])
-    monkeypatch.setattr("hamgr.cli.status.fetch", lambda _: (status, True))
+    monkeypatch.setattr("hamgr.cli.current_status.fetch", lambda _: (status, True))
     assert _require_whole(None) == 7

@@ -1,6 +1,6 @@
 """What of a cluster file is a secret to `hamgr report`."""
 
-from hamgr.cli.report import secrets_of
+from hamgr.cli.cluster_secrets import secrets_of
 
 
 def test_a_webhooks_url_is_one_but_for_its_host() -> None:

@@ -8,10 +8,10 @@ import pytest
 from fixtures.snapshot_world import CLAIM, DB, DEFINITIONS, READY, open_world
 from hamgr_sandbox.plain_workloads import make_claim, make_stateful_set
 
+from hamgr.cli.disks.subject import read_subject
 from hamgr.cli.restore.record import Record, copy_claim, name_staging_claim
 from hamgr.cli.restore.steps import SNAPSHOT_SOURCE, Reading, Step, choose_step
 from hamgr.cli.restore.wording import describe_result
-from hamgr.cli.snapshots.subject import read_subject
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import ZONE

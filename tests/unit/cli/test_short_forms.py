@@ -26,7 +26,7 @@ from hamgr.api.status import (
     WorkloadStatus,
     shorten,
 )
-from hamgr.cli import doctor
+from hamgr.cli import checkup, doctor
 from hamgr.cli.render.drill import Away, render_short_drill
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.short_doctor import list_overview, list_problems
@@ -157,9 +157,9 @@ def run_doctor(monkeypatch):
         status = world.start().settle()
         diagnosis = world.checkup.call_doctor().diagnose(world.file, with_candidates=True)
         monkeypatch.setattr(doctor, "target", lambda _ctx: None)
-        monkeypatch.setattr(doctor, "open_running_store", lambda *_: SimpleNamespace(close=lambda: None))
-        monkeypatch.setattr(doctor, "ask_through", lambda *_: diagnosis)
-        monkeypatch.setattr(doctor, "fetch_checked", lambda _store: status)
+        monkeypatch.setattr(checkup, "open_running_store", lambda *_: SimpleNamespace(close=lambda: None))
+        monkeypatch.setattr(checkup, "ask_through", lambda *_: diagnosis)
+        monkeypatch.setattr(checkup, "fetch_checked", lambda _store: status)
         result = CliRunner().invoke(doctor.doctor, flags, standalone_mode=False, catch_exceptions=False)
         return result.return_value, result.stdout.splitlines()
 
@@ -313,7 +313,7 @@ def make_rolling_workload():
 def test_the_doctor_repeats_what_a_check_has_counted_only_if_the_status_makes_it_worse(severity, repeated):
     found = [Finding("unstartable", f"db-{number}", severity, resource=f"db-{number}") for number in range(30)]
     known = Diagnosis((CheckResult("dry runs", tuple(shorten(found, MOST_OF_A_KIND))),))
-    assert len(doctor._check_state(HEALTHY.with_findings(found), (), known).findings) == repeated
+    assert len(checkup._check_state(HEALTHY.with_findings(found), (), known).findings) == repeated
 
 
 def test_an_outage_that_hamgr_has_stopped_following_is_not_called_a_stop_on_purpose():

@@ -5,7 +5,7 @@ from fixtures.checked_world import CheckedWorld
 
 from hamgr.api.requests import Diagnosis
 from hamgr.api.status import Finding, StatusDoc
-from hamgr.cli import doctor
+from hamgr.cli import checkup
 from hamgr.kube.objects import DEPLOYMENT
 
 PATH = DEPLOYMENT.path("db", "default")
@@ -92,4 +92,4 @@ def test_a_damaged_record_counts_as_empty(world):
 
 def test_the_doctor_fails_while_a_label_is_lost():
     status = StatusDoc("test").with_more([Finding("label-lost", "it has lost the label", resource="default/pvc/db")])
-    assert not Diagnosis((doctor._check_state(status, (), Diagnosis(())),)).passed
+    assert not Diagnosis((checkup._check_state(status, (), Diagnosis(())),)).passed

@@ -11,7 +11,7 @@ from fixtures.checked_world import ADOPTED_MODE, MODES, PROTECTED_MODE, REQUIRED
 from hamgr.api.codes import NO, WAIT, YES
 from hamgr.api.requests import CheckProtection
 from hamgr.api.verdict import Verdicts, judge
-from hamgr.cli import doctor, protect, why
+from hamgr.cli import checkup, doctor, protect, why
 from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.protected import explain
 from hamgr.cli.render.status import render_oneline, render_status
@@ -220,11 +220,11 @@ CASES = [
 
 def run_doctor(world, status, monkeypatch):
     monkeypatch.setattr("hamgr.doctor.checks.check_etcd_members", lambda _config: ())
-    monkeypatch.setattr(doctor, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
-    monkeypatch.setattr(doctor, "open_running_store", lambda where, open_store: open_store(where))
+    monkeypatch.setattr(checkup, "open_store", lambda _where: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(checkup, "open_running_store", lambda where, open_store: open_store(where))
     monkeypatch.setattr(doctor, "target", lambda _ctx: None)
-    monkeypatch.setattr(doctor, "ask_through", lambda *_: world.checkup.call_doctor().diagnose(world.file))
-    monkeypatch.setattr(doctor, "fetch_checked", lambda _store: status)
+    monkeypatch.setattr(checkup, "ask_through", lambda *_: world.checkup.call_doctor().diagnose(world.file))
+    monkeypatch.setattr(checkup, "fetch_checked", lambda _store: status)
     result = CliRunner().invoke(doctor.doctor, ["--output=json"], standalone_mode=False, catch_exceptions=False)
     return result.return_value, json.loads(result.stdout)["failover"][world.name]["answer"]
 

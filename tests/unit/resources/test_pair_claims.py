@@ -9,8 +9,8 @@ import pytest
 from fixtures.mode_world import NAMESPACE, Killed, World
 
 from hamgr.api.requests import TargetRole
+from hamgr.cli.disks.subject import Subject
 from hamgr.cli.restore.sources import KeptVolume, tabulate_sources
-from hamgr.cli.snapshots.subject import Subject
 from hamgr.kube.claim_marks import ANNOTATION_COPY, MEMBER, STALE, read_marks
 from hamgr.kube.objects import (
     DEPLOYMENT,

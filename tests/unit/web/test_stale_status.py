@@ -8,10 +8,10 @@ import pytest
 
 from hamgr.api.status import StatusDoc, WorkloadStatus
 from hamgr.cli import published
+from hamgr.cli.current_status import fetch
 from hamgr.cli.exits import CommandError
 from hamgr.cli.published import PublishedStore
 from hamgr.cli.render.status import render_oneline
-from hamgr.cli.status import fetch
 from hamgr.store.errors import StoreUnavailable
 from hamgr.web import pages
 from hamgr.web.source import Record, Source

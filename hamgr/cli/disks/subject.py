@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
-from hamgr.cli.protect import read_object
 from hamgr.cli.restart_wait import list_pods
+from hamgr.cli.workload_object import read_object
 from hamgr.keep_data.snapshots.snapshot import Snapshot, SnapshotError, choose_claim, sort_newest_first
 from hamgr.kube.affinity import is_tolerated, why_not_for_pod, why_not_for_volume
 from hamgr.kube.claim_marks import MEMBER, read_marks

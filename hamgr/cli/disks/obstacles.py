@@ -2,8 +2,8 @@
 
 from contextlib import suppress
 
-from hamgr.cli.snapshots.new_disk import choose_storage_class
-from hamgr.cli.snapshots.subject import Subject
+from hamgr.cli.disks.new_disk import choose_storage_class
+from hamgr.cli.disks.subject import Subject
 from hamgr.keep_data.snapshots.snapshot import SnapshotError
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube

@@ -2,8 +2,8 @@
 
 from contextlib import suppress
 
+from hamgr.cli.disks.subject import WITHOUT_SERVER, Subject, find_object, find_snapshot
 from hamgr.cli.scratch import explain_unused_volume
-from hamgr.cli.snapshots.subject import WITHOUT_SERVER, Subject, find_object, find_snapshot
 from hamgr.keep_data.snapshots.snapshot import ANNOTATION_CLAIM, Snapshot, SnapshotError
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
