@@ -1,4 +1,7 @@
-"""`hamgr protect`, `unprotect` and `untaint`."""
+"""`hamgr protect`, `unprotect` and `untaint`.
+
+`protect` makes a plan, shows it, asks, and applies it. `protect_changes` computes the changes of that plan.
+"""
 
 import re
 import sys
@@ -7,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from typing import Any
+from typing import Any, NoReturn
 
 import click
 
@@ -26,15 +29,17 @@ from hamgr.cli.name_check import published
 from hamgr.cli.output import full_option, output_option, print_result
 from hamgr.cli.own_checks import BY_CALLER, rehearse_as_caller
 from hamgr.cli.protect_all import Selection, list_plan, list_results, select_workloads
-from hamgr.cli.protect_fix import WRITE_PROBE_PRICE, Fix
-from hamgr.cli.protect_report import (
+from hamgr.cli.protect_changes import (
     Changes,
     Examination,
-    list_result,
-    list_short_result,
-    render_checks,
-    render_short_checks,
+    Options,
+    check_recreate,
+    choose_changes,
+    make_patch,
+    should_offer_recreate,
 )
+from hamgr.cli.protect_fix import WRITE_PROBE_PRICE, Fix
+from hamgr.cli.protect_report import list_result, list_short_result, render_checks, render_short_checks
 from hamgr.cli.render.short_doctor import list_corrections
 from hamgr.cli.restart_wait import list_pods
 from hamgr.cli.retention import Retention, retain_option
@@ -44,11 +49,11 @@ from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.namespaces import is_deleted
-from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, PVC, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
-from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
+from hamgr.kube.objects import CONFIG_MAP, PVC, Kind, Obj, labels_of, name_of, namespace_of
+from hamgr.kube.takers import is_rolling_out
 from hamgr.kube.volumes import Claim
-from hamgr.kube.workloads import LABEL_PROTECT, PROTECTED
-from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS, has_accepted_loss
+from hamgr.kube.workloads import LABEL_PROTECT
+from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS
 from hamgr.protect.workloads.replacement import FAILOVER_LOSES, describe_failover_price
 from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, Workload
 from hamgr.resources.adoption.workload import Patch
@@ -113,20 +118,6 @@ def _await_verdicts(store: Store, labelled: Sequence[Examination]) -> dict[str, 
     return {name: verdicts.judge_workload(listed.get(name, WorkloadStatus(name))) for name in names}
 
 
-def _may_set_recreate(kind: Kind, obj: Obj, name: str, *, is_asked: bool) -> bool:
-    """Return whether the strategy is to be changed, and that restarts nothing. Raises CommandError if `is_asked`."""
-    if is_asked and kind is not DEPLOYMENT:
-        raise CommandError(f"--recreate applies only to a Deployment, and {name} is none", Exit.USAGE)
-    if kind is not DEPLOYMENT or not uses_rolling_update(obj):
-        return False
-    if is_asked and is_rolling_out(obj):
-        raise CommandError(
-            f"cannot set the strategy of {name} during a rollout: Recreate would restart it with the new revision. "
-            "Finish or undo the rollout, or leave out --recreate. Nothing was changed"
-        )
-    return not is_rolling_out(obj)
-
-
 def _prepare_fix(kube: Kube, name: str, kind: Kind, obj: Obj, *, adds_write_probe: bool) -> Fix:
     namespace = namespace_of(obj)
 
@@ -175,7 +166,7 @@ def _open_leader(stack: ExitStack, where: Target, *, is_dry_run: bool) -> Store 
 
 
 def _examine(kube: Kube, where: Target, store: Store | None, offer: Fix, *, allow_replicas: bool) -> Examination:
-    """The one rule for what `protect` accepts: this raises no CommandError, and returns no refusal."""
+    """Run the checks. `protect` accepts the workload if this raises no CommandError and the result has no refusals."""
     offer.check_data()
     order = CheckProtection(offer.name, allow_replicas)
     if store is None:
@@ -184,30 +175,6 @@ def _examine(kube: Kube, where: Target, store: Store | None, offer: Fix, *, allo
     if own := tuple(rehearse_as_caller(where, diagnosis.findings)):
         diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, own)))
     return Examination(replace(offer, status=published(store)), diagnosis, own)
-
-
-def _make_patch(offer: Fix, changes: Changes, *, allow_replicas: bool = False) -> Patch:
-    annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
-    if changes.accepts_loss:
-        annotations[ANNOTATION_ACCEPT_LOSS] = "true"
-    annotations |= dict.fromkeys(annotations_of(offer.obj).keys() & {ANNOTATION_UNPROTECTED})
-    metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
-    spec = (RECREATE if changes.sets_strategy else {}) | (offer.spec if changes.has_patch else {})
-    body = {"metadata": metadata} | ({"spec": spec} if spec else {})
-    return Patch(offer.kind, name_of(offer.obj), namespace_of(offer.obj), body, is_strategic=changes.has_patch)
-
-
-@dataclass(frozen=True)
-class _Options:
-    yes: bool
-    dry_run: bool
-    allow_replicas: bool
-    output: str
-    recreate: bool
-    fix: bool
-    full: bool
-    accept_loss: bool
-    retain: bool | None
 
 
 def _is_database(offer: Fix) -> bool:
@@ -221,69 +188,121 @@ def _list_claims(offer: Fix) -> list[Claim]:
     return [(workload.namespace, name) for name in sorted(workload.list_own_claims())]
 
 
-def _protect_one(kube: Kube, where: Target, stack: ExitStack, offer: Fix, options: _Options) -> int:
-    name = offer.name
-    store = _open_leader(stack, where, is_dry_run=options.dry_run)
-    examined = _examine(kube, where, store, offer, allow_replicas=options.allow_replicas)
-    offer = examined.fix
-    is_short = wants_short_form(None if store is None else _add_workload(offer.status, name), full=options.full)
-    if examined.refusals:
-        say(render_short_checks(examined) if is_short else render_checks(examined))
-        for script in explain_conversions(kube, offer.kind, offer.obj, examined.diagnosis.findings):
-            click.echo(f"{script}\n", err=True)
-        raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
+@dataclass(frozen=True)
+class _Plan:
+    """What the command will do to one workload. The answers to its questions may add to it.
 
-    changes, may_offer_recreate = _choose_changes(examined, options)
-    retention, is_database = Retention.find(kube, _list_claims(offer)), _is_database(offer)
-    retains_unasked = is_database if options.retain is None else options.retain
-    is_asked = options.retain is None and sys.stdin.isatty() and not (options.yes or options.dry_run)
-    if is_asked or (retains_unasked and (options.yes or options.retain or options.dry_run)):
-        examined = examined.without(RECLAIM_DELETE)  # the offer says it
-    say(render_short_checks(examined) if is_short else render_checks(examined, changes.list_corrected(offer)))
-    say(FAILOVER_LOSES)
-    say(describe_failover_price(name, offer.pods))
+    retains: whether the disks of `retention` get the reclaim policy Retain. is_short: the form of the output.
+    """
+
+    examined: Examination
+    changes: Changes
+    retention: Retention
+    retains: bool
+    is_short: bool
+
+    @property
+    def lacks_consent(self) -> bool:
+        """Whether a failover could lose writes, and the user has not accepted that."""
+        return self.examined.unaccepted_loss is not None and not self.changes.accepts_loss
+
+
+def _protect_one(kube: Kube, where: Target, store: Store | None, offer: Fix, options: Options) -> int:
+    examined = _examine(kube, where, store, offer, allow_replicas=options.allow_replicas)
+    plan = _make_plan(kube, examined, options, has_leader=store is not None)
+    _show_plan(plan)
     if options.dry_run:
-        if examined.unaccepted_loss and not changes.accepts_loss:
-            say(f"This patch does not let {name} fail over. Correct the settings above, or add --accept-loss.")
-        say(*(retention.preview() if retains_unasked else ()))
-        if is_short and not options.fix:
-            say(*list_corrections(examined.diagnosis.findings, name))
-        patch = _make_patch(offer, changes, allow_replicas=options.allow_replicas)
-        text = offer.render_manifest_patch(patch.body) if options.fix and offer.manager else render_patches([patch])
-        return print_result(options.output, text, workload=name, patch=patch.body)
+        return _print_dry_run(plan, options)
 
     assert store is not None
-    if examined.unaccepted_loss and not changes.accepts_loss:
-        _ask_for_consent(name, options)
+    plan = _ask_questions(plan, options)
+    _apply_plan(kube, store, plan, options)
+    return _report_result(store, plan, options)
+
+
+def _make_plan(kube: Kube, examined: Examination, options: Options, *, has_leader: bool) -> _Plan:
+    """Raises CommandError if the workload cannot be protected, or a flag cannot be followed."""
+    offer = examined.fix
+    status = _add_workload(offer.status, offer.name) if has_leader else None
+    is_short = wants_short_form(status, full=options.full)
+    if examined.refusals:
+        _refuse(kube, examined, is_short=is_short)
+
+    changes = choose_changes(examined, options)
+    retention = Retention.find(kube, _list_claims(offer))
+    retains = _is_database(offer) if options.retain is None else options.retain
+    if _offers_retention(options, retains=retains):
+        examined = examined.without(RECLAIM_DELETE)  # the offer says the same
+    return _Plan(examined, changes, retention, retains, is_short)
+
+
+def _add_workload(status: StatusDoc, name: str) -> StatusDoc:
+    """Return the status as it is once the workload is protected, as far as the choice of the output needs it."""
+    return replace(status, protected=(*status.protected, WorkloadStatus(name)))
+
+
+def _refuse(kube: Kube, examined: Examination, *, is_short: bool) -> NoReturn:
+    offer = examined.fix
+    say(render_short_checks(examined) if is_short else render_checks(examined))
+    for script in explain_conversions(kube, offer.kind, offer.obj, examined.diagnosis.findings):
+        click.echo(f"{script}\n", err=True)
+    raise CommandError(f"cannot protect {offer.name}: a failover would not work. Nothing was changed")
+
+
+def _offers_retention(options: Options, *, retains: bool) -> bool:
+    """Return whether the command will ask about the reclaim policy Retain, set it, or print how to set it."""
+    if options.retain is not None or options.yes or options.dry_run:
+        return retains
+    return sys.stdin.isatty()
+
+
+def _show_plan(plan: _Plan) -> None:
+    offer = plan.examined.fix
+    if plan.is_short:
+        say(render_short_checks(plan.examined))
+    else:
+        say(render_checks(plan.examined, plan.changes.list_corrected(offer)))
+    say(FAILOVER_LOSES)
+    say(describe_failover_price(offer.name, offer.pods))
+
+
+def _print_dry_run(plan: _Plan, options: Options) -> int:
+    offer = plan.examined.fix
+    if plan.lacks_consent:
+        say(f"This patch does not let {offer.name} fail over. Correct the settings above, or add --accept-loss.")
+    if plan.retains:
+        say(*plan.retention.preview())
+    if plan.is_short and not options.wants_patch:
+        say(*list_corrections(plan.examined.diagnosis.findings, offer.name))
+
+    patch = make_patch(offer, plan.changes, options)
+    if options.wants_patch and offer.manager:
+        text = offer.render_manifest_patch(patch.body)
+    else:
+        text = render_patches([patch])
+    return print_result(options.output, text, workload=offer.name, patch=patch.body)
+
+
+def _ask_questions(plan: _Plan, options: Options) -> _Plan:
+    """Return the plan with the user's answers. Raises CommandError, click's Abort."""
+    offer = plan.examined.fix
+    changes = plan.changes
+    if plan.lacks_consent:
+        _ask_for_consent(offer.name, options)
         changes = replace(changes, accepts_loss=True)
     if changes.has_patch:
         say(offer.describe())
-    if question := changes.ask(offer):
+
+    question = changes.word_question(offer)
+    if question:
         confirm(question, options.yes)
-    if may_offer_recreate and (question or sys.stdin.isatty()):
+    if should_offer_recreate(plan.examined, changes) and (question or sys.stdin.isatty()):
         changes = replace(changes, sets_strategy=click.confirm(_OFFER_RECREATE, default=True, err=True))
-    retains = retention.choose(options.retain, yes=options.yes, is_database=is_database)
-    if changes.sets_strategy:  # a rollout may have begun while the questions waited
-        _may_set_recreate(offer.kind, read_object(kube, name, "")[1], name, is_asked=True)
-    patch = _make_patch(offer, changes, allow_replicas=options.allow_replicas)
-    if changes.has_patch:
-        _apply_with_fix(kube, patch, offer)
-    else:
-        patch.apply(kube)
-    say(*(retention.apply() if retains else ()))
-    if changes.has_patch:
-        offer.await_restart(kube, partial(published, store))
-
-    verdict = _await_verdicts(store, [examined])[name]
-    lines = list((list_short_result if is_short else list_result)(examined, changes, verdict))
-    if options.fix and not offer.codes:
-        lines.append("The pod template needs no patch, so nothing has restarted.")
-    fixed = list(offer.codes) if changes.has_patch else []
-    text = fitted(*lines)
-    return print_result(options.output, text, workload=name, protected=True, verdict=verdict.to_value(), fixed=fixed)
+    retains = plan.retention.choose(options.retain, yes=options.yes, is_database=_is_database(offer))
+    return replace(plan, changes=changes, retains=retains)
 
 
-def _ask_for_consent(name: str, options: _Options) -> None:
+def _ask_for_consent(name: str, options: Options) -> None:
     """Raises CommandError unless the user accepts the loss on a terminal. --yes is no answer to this question."""
     question = f"Let {name} fail over, although each failover can lose writes that it has acknowledged?"
     if options.yes or not sys.stdin.isatty() or not click.confirm(question, err=True):
@@ -293,79 +312,123 @@ def _ask_for_consent(name: str, options: _Options) -> None:
         )
 
 
-def _add_workload(status: StatusDoc, name: str) -> StatusDoc:
-    """Return the status as it is once the workload is protected, as far as the choice of the output needs it."""
-    return replace(status, protected=(*status.protected, WorkloadStatus(name)))
+def _apply_plan(kube: Kube, store: Store, plan: _Plan, options: Options) -> None:
+    offer = plan.examined.fix
+    if plan.changes.sets_strategy:  # a rollout may have begun while the questions waited
+        _, current, _ = read_object(kube, offer.name, "")
+        check_recreate(offer.kind, current, offer.name)
+
+    patch = make_patch(offer, plan.changes, options)
+    if plan.changes.has_patch:
+        _apply_with_fix(kube, patch, offer)
+    else:
+        patch.apply(kube)
+    if plan.retains:
+        say(*plan.retention.apply())
+    if plan.changes.has_patch:
+        offer.await_restart(kube, partial(published, store))
 
 
-def _choose_changes(examined: Examination, options: _Options) -> tuple[Changes, bool]:
-    """Return what the flags ask for, and whether to offer the strategy Recreate besides. Raises CommandError."""
-    offer = examined.fix
-    is_diskless = any(each.code == "no-disk" for each in examined.diagnosis.findings)
-    may_recreate = _may_set_recreate(offer.kind, offer.obj, offer.name, is_asked=options.recreate)
-    if options.fix:
-        offer.check(is_dry_run=options.dry_run)
-    wants_recreate = options.recreate or (not is_diskless and (options.fix or options.yes))  # the question's default
-    changes = Changes(
-        adds_label=labels_of(offer.obj).get(LABEL_PROTECT) != "true",
-        allows_replicas=options.allow_replicas and annotations_of(offer.obj).get(ANNOTATION_REPLICAS) != "true",
-        sets_strategy=may_recreate and wants_recreate,
-        has_patch=options.fix and bool(offer.codes),
-        accepts_loss=options.accept_loss and not has_accepted_loss(annotations_of(offer.obj)),
+def _report_result(store: Store, plan: _Plan, options: Options) -> int:
+    offer = plan.examined.fix
+    verdict = _await_verdicts(store, [plan.examined])[offer.name]
+    list_lines = list_short_result if plan.is_short else list_result
+    lines = list(list_lines(plan.examined, plan.changes, verdict))
+    if options.wants_patch and not offer.codes:
+        lines.append("The pod template needs no patch, so nothing has restarted.")
+    fixed = list(offer.codes) if plan.changes.has_patch else []
+    return print_result(
+        options.output, fitted(*lines), workload=offer.name, protected=True, verdict=verdict.to_value(), fixed=fixed
     )
-    return changes, may_recreate and not (changes.sets_strategy or is_diskless)
 
 
-def _protect_all(kube: Kube, where: Target, stack: ExitStack, namespace: str, options: _Options) -> int:
-    store = _open_leader(stack, where, is_dry_run=options.dry_run)
+@dataclass(frozen=True)
+class _NamespacePlan:
+    """What --all will do. patches: by the names of the accepted workloads."""
 
-    def examine(name: str) -> Examination:
-        kind, obj, _ = read_object(kube, name, "")
-        offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=False)
-        return _examine(kube, where, store, offer, allow_replicas=False)
+    namespace: str
+    selection: Selection
+    patches: Mapping[str, Patch]
+    retention: Retention
 
-    selection = select_workloads(kube, namespace, find_own_namespace(where), examine)
-    changes = {each.name: _choose_changes(each, replace(options, yes=True))[0] for each in selection.accepted}
-    selection.keep_changed(changes)
-    retention = _find_retention(kube, selection, options)
-    if retention.claims:
-        selection.accepted = [
-            each.without(RECLAIM_DELETE) if _is_database(each.fix) or options.retain else each
-            for each in selection.accepted
-        ]
+
+def _protect_all(kube: Kube, where: Target, store: Store | None, namespace: str, options: Options) -> int:
+    plan = _make_namespace_plan(kube, where, store, namespace, options)
+    selection = plan.selection
     say(*list_plan(selection))
-    patches = {each.name: _make_patch(each.fix, changes[each.name]) for each in selection.accepted}
+    if options.dry_run:
+        say(*plan.retention.preview())
+    if not plan.patches:
+        return _finish_without_patches(plan, options)
     others = selection.describe_others()
     if options.dry_run:
-        say(*retention.preview())
-    if not patches:
-        if not options.dry_run and retention.choose(options.retain, yes=options.yes, is_database=True):
-            say(*retention.apply())
-        print_result(options.output, f"Found no workload to label in namespace {namespace}.", protected={}, **others)
-        return selection.exit_code
-    if options.dry_run:
-        bodies = {name: patch.body for name, patch in patches.items()}
-        return print_result(options.output, render_patches(patches.values()), patches=bodies, **others)
+        bodies = {name: patch.body for name, patch in plan.patches.items()}
+        return print_result(options.output, render_patches(plan.patches.values()), patches=bodies, **others)
 
     assert store is not None
     confirm(selection.ask(), options.yes)
-    retains = retention.choose(options.retain, yes=options.yes, is_database=True)
-    for name in selection.recreated:  # a rollout may have begun while the question waited
-        if is_rolling_out(read_object(kube, name, "")[1]):
-            raise CommandError(f"a rollout of {name} has begun: run this command again. Nothing was changed")
-    _apply_labels(kube, patches)
-    say(*(retention.apply() if retains else ()))
+    retains = plan.retention.choose(options.retain, yes=options.yes, is_database=True)
+    _apply_namespace_plan(kube, plan, retains=retains)
+
     verdicts = _await_verdicts(store, selection.accepted)
     answers = {name: verdict.to_value() for name, verdict in verdicts.items()}
     return print_result(options.output, fitted(*list_results(selection, verdicts)), protected=answers, **others)
 
 
-def _find_retention(kube: Kube, selection: Selection, options: _Options) -> Retention:
+def _make_namespace_plan(
+    kube: Kube, where: Target, store: Store | None, namespace: str, options: Options
+) -> _NamespacePlan:
+    def examine(name: str) -> Examination:
+        return _examine(kube, where, store, _read_fix(kube, name), allow_replicas=False)
+
+    selection = select_workloads(kube, namespace, find_own_namespace(where), examine)
+    with_defaults = replace(options, yes=True)
+    changes = {each.name: choose_changes(each, with_defaults) for each in selection.accepted}
+    selection.keep_changed(changes)
+    retention = _find_retention(kube, selection, options)
+    if retention.claims:  # the offer says the same as that finding
+        selection.accepted = [
+            each.without(RECLAIM_DELETE) if _is_database(each.fix) or options.retain else each
+            for each in selection.accepted
+        ]
+    patches = {each.name: make_patch(each.fix, changes[each.name], options) for each in selection.accepted}
+    return _NamespacePlan(namespace, selection, patches, retention)
+
+
+def _read_fix(kube: Kube, name: str) -> Fix:
+    kind, obj, _ = read_object(kube, name, "")
+    return _prepare_fix(kube, name, kind, obj, adds_write_probe=False)
+
+
+def _find_retention(kube: Kube, selection: Selection, options: Options) -> Retention:
     """One question covers the known databases, also those that are protected already. --retain covers all."""
-    names = () if options.retain is False else dict.fromkeys((*selection.names, *selection.protected))
-    offers = (_prepare_fix(kube, name, *read_object(kube, name, "")[:2], adds_write_probe=False) for name in names)
-    wanted = (offer for offer in offers if options.retain or _is_database(offer))
-    return Retention.find(kube, (claim for offer in wanted for claim in _list_claims(offer)))
+    if options.retain is False:
+        return Retention(kube, ())
+    claims: list[Claim] = []
+    for name in dict.fromkeys((*selection.names, *selection.protected)):
+        offer = _read_fix(kube, name)
+        if options.retain or _is_database(offer):
+            claims += _list_claims(offer)
+    return Retention.find(kube, claims)
+
+
+def _finish_without_patches(plan: _NamespacePlan, options: Options) -> int:
+    """The disks of workloads that are protected already may still lack the reclaim policy Retain."""
+    if not options.dry_run and plan.retention.choose(options.retain, yes=options.yes, is_database=True):
+        say(*plan.retention.apply())
+    text = f"Found no workload to label in namespace {plan.namespace}."
+    print_result(options.output, text, protected={}, **plan.selection.describe_others())
+    return plan.selection.exit_code
+
+
+def _apply_namespace_plan(kube: Kube, plan: _NamespacePlan, *, retains: bool) -> None:
+    for name in plan.selection.recreated:  # a rollout may have begun while the question waited
+        _, current, _ = read_object(kube, name, "")
+        if is_rolling_out(current):
+            raise CommandError(f"a rollout of {name} has begun: run this command again. Nothing was changed")
+    _apply_labels(kube, plan.patches)
+    if retains:
+        say(*plan.retention.apply())
 
 
 def _apply_labels(kube: Kube, patches: Mapping[str, Patch]) -> None:
@@ -420,24 +483,7 @@ def _apply_labels(kube: Kube, patches: Mapping[str, Patch]) -> None:
 @retain_option
 @full_option()
 @click.pass_context
-def protect(
-    ctx: click.Context,
-    /,
-    *,
-    workload: str,
-    namespace: str,
-    yes: bool,
-    dry_run: bool,
-    allow_replicas: bool,
-    output: str,
-    recreate: bool = False,
-    fix: bool = False,
-    write_probe: bool = False,
-    is_for_all: bool = False,
-    full: bool = False,
-    accept_loss: bool = False,
-    retain: bool | None = None,
-) -> int:
+def protect(ctx: click.Context, /, *, workload: str, namespace: str, is_for_all: bool, **flags: Any) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
     This checks the workload, sets the label hamgr.io/protect=true, and says whether it can fail over. Kubernetes keeps
@@ -445,24 +491,21 @@ def protect(
     """
     if is_for_all == bool(workload):
         raise click.UsageError("name either one workload, as in deployment/NAME, or pass --all", ctx)
-    more = {
-        "--fix": fix,
-        "--write-probe": write_probe,
-        "--recreate": recreate,
-        "--allow-replicas": allow_replicas,
-        "--accept-loss": accept_loss,
-    }
-    if is_for_all and (flags := [flag for flag, is_given in more.items() if is_given]):
-        raise click.UsageError(f"--all takes no {flags[0]}: use that for one workload at a time", ctx)
+    options = Options(**flags)
+    misplaced = options.list_single_workload_flags()
+    if is_for_all and misplaced:
+        raise click.UsageError(f"--all takes no {misplaced[0]}: use that for one workload at a time", ctx)
 
-    options = _Options(yes, dry_run, allow_replicas, output, recreate, fix or write_probe, full, accept_loss, retain)
     where = target(ctx) or Target()
     with open_as_user(where) as kube, ExitStack() as stack:
         if is_for_all:
-            return _protect_all(kube, where, stack, _choose_namespace(kube, namespace), options)
+            namespace = _choose_namespace(kube, namespace)
+            store = _open_leader(stack, where, is_dry_run=options.dry_run)
+            return _protect_all(kube, where, store, namespace, options)
         kind, obj, name = read_object(kube, workload, namespace)
-        offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=write_probe and kind is not PVC)
-        return _protect_one(kube, where, stack, offer, options)
+        offer = _prepare_fix(kube, name, kind, obj, adds_write_probe=options.write_probe and kind is not PVC)
+        store = _open_leader(stack, where, is_dry_run=options.dry_run)
+        return _protect_one(kube, where, store, offer, options)
 
 
 def _choose_namespace(kube: Kube, given: str) -> str:

@@ -8,7 +8,8 @@ from hamgr.api.status import Finding, some_of
 from hamgr.api.verdict import Verdict
 from hamgr.cib.text import escape_controls
 from hamgr.cli.exits import CommandError
-from hamgr.cli.protect_report import Changes, Examination, select_new_reasons
+from hamgr.cli.protect_changes import Changes, Examination
+from hamgr.cli.protect_report import select_new_reasons
 from hamgr.cli.render.problems import end_sentence
 from hamgr.cli.render.short_doctor import is_correctable, list_corrections, list_problems, state_verdicts
 from hamgr.doctor.protected import list_unprotected

@@ -1,82 +1,18 @@
 """The words of `hamgr protect` for one workload: its findings, its question, and its result."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
-from hamgr.api.codes import COMMITS_UNSYNCED, LOSS_NOT_ACCEPTED, YES
+from hamgr.api.codes import COMMITS_UNSYNCED, YES
 from hamgr.api.requests import Diagnosis
-from hamgr.api.status import CRITICAL, Finding
+from hamgr.api.status import Finding
 from hamgr.api.verdict import Verdict
-from hamgr.cli.protect_fix import Fix
+from hamgr.cli.protect_changes import Changes, Examination
 from hamgr.cli.render.diagnosis import render_diagnosis
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.render.short_doctor import is_correctable, list_problems, state_verdicts
 from hamgr.kube.workloads import LABEL_PROTECT
-from hamgr.protect.workloads.advice import ROLLING_UPDATE
 from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS
-from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS
-
-
-@dataclass(frozen=True)
-class Examination:
-    """The checks of one workload. own: what they have found with the caller's rights."""
-
-    fix: Fix
-    diagnosis: Diagnosis
-    own: tuple[Finding, ...] = ()
-
-    @property
-    def name(self) -> str:
-        return self.fix.name
-
-    def without(self, code: str) -> Examination:
-        """Return it without the findings of a code."""
-        checks = (
-            replace(check, findings=tuple(each for each in check.findings if each.code != code))
-            for check in self.diagnosis.checks
-        )
-        return replace(self, diagnosis=replace(self.diagnosis, checks=tuple(checks)))
-
-    @property
-    def refusals(self) -> list[Finding]:
-        """The reasons for which `protect` does not accept it. A lack of rights stands alone: it fails other checks."""
-        found = [each for each in self.diagnosis.findings if each.severity == CRITICAL]
-        return [each for each in found if each.code == "rights-missing"] or found
-
-    @property
-    def unaccepted_loss(self) -> Finding | None:
-        """The finding for which it fails over only with its owner's consent, if it lacks that."""
-        return next((each for each in self.diagnosis.findings if each.code == LOSS_NOT_ACCEPTED), None)
-
-
-@dataclass(frozen=True)
-class Changes:
-    """What the command changes. has_patch: that of --fix, which restarts the pods."""
-
-    adds_label: bool
-    allows_replicas: bool = False
-    sets_strategy: bool = False
-    has_patch: bool = False
-    accepts_loss: bool = False
-
-    def list_corrected(self, fix: Fix) -> list[str]:
-        """Return the codes of the findings that end with these changes."""
-        codes = list(fix.codes) if self.has_patch else []
-        return [*codes, ROLLING_UPDATE] if self.sets_strategy else codes
-
-    def ask(self, fix: Fix) -> str:
-        """Return the question, or "" if nothing changes."""
-        settings = [f"the label {LABEL_PROTECT}=true"] if self.adds_label else []
-        if self.allows_replicas:
-            settings.append(f"the annotation {ANNOTATION_REPLICAS}=true")
-        if self.accepts_loss:
-            settings.append(f"the annotation {ANNOTATION_ACCEPT_LOSS}=true")
-        if self.sets_strategy and not (self.has_patch and "strategy" in fix.spec):
-            settings.append("the strategy Recreate")
-        if not settings:
-            return f"Apply this patch to {fix.name}?" if self.has_patch else ""
-        question = f"Set {' and '.join(settings)} on {fix.name}"
-        return f"{question}, and apply this patch?" if self.has_patch else f"{question}? Nothing restarts."
 
 
 def render_checks(examined: Examination, corrected: Collection[str] = ()) -> str:
