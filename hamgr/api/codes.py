@@ -207,7 +207,7 @@ _NOTICES = """
     no-power-fence set-copied set-unguarded template-changed unprotected webhooks-unseen workload-managed
     events-unseen network-policies-unseen no-write-probe node-condition unprotected-application
     no-disk store-not-restorable autoscaler-copies-taint platform-pod-unlisted
-    data-directory-unsure image-unpinned old-system-tables old-write-probe probe-ends-start first-start
+    data-directory-unsure image-unpinned old-system-tables probe-ends-start first-start
     etcd-outside etcd-size-unseen node-cannot-flush zone-holds-disk
     claim-erased disk-usage-unknown min-free-invalid restoring
     dump-suspended dumps-unseen no-backup no-backup-outside

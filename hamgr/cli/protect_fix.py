@@ -11,7 +11,6 @@ from hamgr.api.codes import DATA_AT_RISK, DATA_OUTSIDE_CLAIM
 from hamgr.api.exits import Exit
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cli.exits import CommandError
-from hamgr.cli.old_probe_files import INIT_CONTAINER, OldProbeFiles
 from hamgr.cli.restart_wait import (
     await_new_pods,
     explain_restart_risk,
@@ -23,10 +22,8 @@ from hamgr.cli.restart_wait import (
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Kind, Obj, controller_of, listed_in, name_of
-from hamgr.kube.pods import is_ready
+from hamgr.kube.objects import DEPLOYMENT, PVC, STATEFUL_SET, Kind, Obj, controller_of, name_of
 from hamgr.protect.workloads.advice import (
-    OLD_WRITE_PROBE,
     PROBE_ENDS_START,
     ROLLING_UPDATE,
     WRITE_PROBE,
@@ -34,14 +31,13 @@ from hamgr.protect.workloads.advice import (
     combine_patches,
     could_overlap,
     drop_patch,
-    explain_old_losses,
     has_delay_price,
 )
 from hamgr.protect.workloads.data_directory import ANNOTATION_DIRECTORY
 from hamgr.protect.workloads.main_server import GetConfigMap
 from hamgr.protect.workloads.start_probes import DELAY_PRICE
 from hamgr.protect.workloads.workload import Workload
-from hamgr.protect.workloads.write_probe import list_old_files, make_write_probe
+from hamgr.protect.workloads.write_probe import make_write_probe
 
 WRITE_PROBE_PRICE = (
     "If the disk stalls for more than three minutes, the kubelet kills the server even though the disk may come back, "
@@ -50,7 +46,6 @@ WRITE_PROBE_PRICE = (
 _CHANGES = {
     "ignores-sigterm": "adds a preStop hook that stops the server cleanly",
     PROBE_ENDS_START: "gives the server an hour to start before a probe may kill it",
-    OLD_WRITE_PROBE: "removes the write probe of an earlier hamgr",
     WRITE_PROBE: "adds a liveness probe that writes to the disk",
 }
 
@@ -75,15 +70,8 @@ class Fix:
         return Workload(self.kind, self.obj, self.pods)
 
     @cached_property
-    def _old_files(self) -> OldProbeFiles:
-        return OldProbeFiles(self._workload)
-
-    @cached_property
     def _combined(self) -> tuple[tuple[str, ...], Obj]:
-        codes, spec = combine_patches(self._workload, self._offer_write_probe() if self.adds_write_probe else ())
-        if OLD_WRITE_PROBE in codes and self._is_down:
-            spec["template"]["spec"]["initContainers"] = self._old_files.make_init_containers()
-        return codes, spec
+        return combine_patches(self._workload, self._offer_write_probe() if self.adds_write_probe else ())
 
     @property
     def codes(self) -> tuple[str, ...]:
@@ -109,10 +97,6 @@ class Fix:
     @property
     def _needs_strategy(self) -> bool:
         return self.kind is DEPLOYMENT and could_overlap(self._workload)
-
-    @property
-    def _is_down(self) -> bool:
-        return is_starting(self.status, self.name) or not all(map(is_ready, self.pods))
 
     @property
     def _replicas(self) -> int:
@@ -204,14 +188,6 @@ class Fix:
         if self.kind is STATEFUL_SET:
             notes.append("If a pod is crash-looping, delete it afterwards: a StatefulSet replaces only ready pods.")
         notes += self._list_prices()
-        if OLD_WRITE_PROBE in self.codes:
-            notes.append(
-                "If the old probe is not in your manifest, the tool will not remove it: save this text, and also apply "
-                f"it with `kubectl -n {self._workload.namespace} patch --filename FILE --patch-file FILE`."
-            )
-            notes += self._list_old_losses()
-            if not self._is_down:
-                notes += (f"After the restart, run `{each}`." for each in self._old_files.list_commands())
         metadata = {"name": name_of(self.obj), "namespace": self._workload.namespace} | body.get("metadata", {})
         document = {"apiVersion": "apps/v1", "kind": self.kind.name} | body | {"metadata": metadata}
         ordered = {key: document[key] for key in ("apiVersion", "kind", "metadata", "spec") if key in document}
@@ -237,7 +213,7 @@ class Fix:
         names_strategy = self._needs_strategy and (is_applied or not has_recreate)
         codes = ", ".join((ROLLING_UPDATE,) * names_strategy + self.codes)
         if is_applied:
-            return [f"Corrected: {codes}.", *self.list_notes()]
+            return [f"Corrected: {codes}."]
         return [f"Not corrected: {codes}. {self.advise_correction(has_recreate=has_recreate)}"] if codes else []
 
     def advise_correction(self, *, has_recreate: bool) -> str:
@@ -257,13 +233,6 @@ class Fix:
             return f"`{self._command} --dry-run` prints one patch, but {reason}."
         return f"To correct that with one restart: {self._command}"
 
-    def list_notes(self) -> list[str]:
-        """Return what the user has to know once the patch is applied."""
-        notes = self._list_old_losses()
-        if "initContainers" in self.spec["template"]["spec"]:
-            notes.append(f"The init container {INIT_CONTAINER}-0 has removed the old probe's file. You may drop it.")
-        return notes
-
     def _advise_undo(self) -> list[str]:
         """A rollback restores the pod template, and not the strategy. Without a history there is none."""
         if self.obj["spec"].get("revisionHistoryLimit") == 0:
@@ -272,27 +241,14 @@ class Fix:
         stays = " (the strategy Recreate stays)" if "strategy" in self.spec else ""
         return [f"To undo the patch, with another restart{stays}: `kubectl -n {namespace} rollout undo {reference}`"]
 
-    def _list_old_losses(self) -> list[str]:
-        containers = listed_in(self._workload.template.get("spec") or {}, "containers")
-        patched = (each for each in containers if list_old_files(each.get("livenessProbe")))
-        return [f"{text}." for text in map(explain_old_losses, patched) if text]
-
     def await_restart(self, kube: Kube, read_status: Callable[[], StatusDoc] | None = None) -> None:
         """Raises CommandError if the servers of the patched template do not answer in time.
 
         read_status: without it, a pod that is Ready counts as answering.
         """
-        needs_removal = OLD_WRITE_PROBE in self.codes and not self._is_down
         for line in ("The patch is applied.", *self._advise_undo()):
             click.echo(line, err=True)
-        try:
-            pods = await_new_pods(kube, self._workload, read_status)
-        except CommandError as error:
-            if not needs_removal:
-                raise
-            raise CommandError(f"{error}. {self._old_files.advise_removal()}", error.code) from None
-        if needs_removal:
-            self._old_files.remove(kube.config, pods)
+        await_new_pods(kube, self._workload, read_status)
 
     def _find_obstacle(self) -> str:
         spec, status = self.obj["spec"], self.obj.get("status") or {}

@@ -63,8 +63,6 @@ def list_short_result(examined: Examination, changes: Changes, verdict: Verdict)
     if left := [each for each in findings if is_correctable(each) and each.code not in corrected]:
         yield from list_problems(left, name)
         yield f"  {fix.advise_correction(has_recreate=changes.sets_strategy)}".rstrip()
-    if changes.has_patch:
-        yield from fix.list_notes()
     if changes.adds_label:
         yield f"To end the protection: `hamgr unprotect {name}`"
     yield from _advise_manifest(changes)

@@ -1,7 +1,7 @@
 """The restart of `protect --fix`: whether a pod that does not serve may be replaced, and the wait for the next one."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 
 import click
@@ -77,11 +77,11 @@ def is_starting(status: StatusDoc, name: str) -> bool:
     return any(each.id == name and each.starting_since is not None for each in status.protected)
 
 
-def await_new_pods(kube: Kube, workload: Workload, read_status: Callable[[], StatusDoc] | None) -> Sequence[Obj]:
-    """Return the pods of the patched template once their servers answer. Raises CommandError after the time limit."""
+def await_new_pods(kube: Kube, workload: Workload, read_status: Callable[[], StatusDoc] | None) -> None:
+    """Wait until the servers of the patched template answer. Raises CommandError after the time limit."""
     limit_s = workload.replicas * (grace_of(workload.template) + _START_S)
     if not limit_s:
-        return ()
+        return
     click.echo(f"Waiting for the server to answer: up to {limit_s} s, or an hour while it is starting.", err=True)
     old, began = set(map(uid_of, workload.pods)), time.monotonic()
     while True:
@@ -90,7 +90,7 @@ def await_new_pods(kube: Kube, workload: Workload, read_status: Callable[[], Sta
             _delete_crashing_pods(kube, now)
         is_ready_now = _is_rolled_out(now.obj) and (read_status is None or _is_answering(read_status(), now))
         if is_ready_now and not any(is_port_still_closed(kube.config, now, pod) for pod in now.pods):
-            return now.pods
+            return
         has_start = any(uid_of(pod) not in old and _is_in_first_run(pod) for pod in now.pods)
         waited_s = time.monotonic() - began
         if waited_s > limit_s + LONG_START_S * has_start:

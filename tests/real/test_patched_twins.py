@@ -13,7 +13,6 @@ from functools import partial
 import pymysql
 import pytest
 import yaml
-from fixtures.old_probes import make_old_probe
 from fixtures.sick_nodes import crashing, hanging_disks
 from fixtures.stories import playing_stories, story
 from fixtures.story_databases import (
@@ -35,7 +34,7 @@ from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import is_ready
 from hamgr.protect.workloads.advice import merge_changes
 from hamgr.protect.workloads.servers import count_restarts
-from hamgr.protect.workloads.write_probe import FILE, STALL_S
+from hamgr.protect.workloads.write_probe import STALL_S
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -93,36 +92,6 @@ def test_postgres_starts_in_an_emptied_directory_after_either_patch(stage):
         start_over(stage, each)
     stage.await_service(fixed, probed)
     assert [each.count_restarts() for each in (fixed, probed)] == [0, 0]
-
-
-@story(STARTS)
-def test_the_old_probe_and_its_file_are_removed_and_the_wrapped_command_returns(stage):
-    own = ["mariadb-admin", *ROOT.split(), "ping"]
-    db = stage.add(
-        MariaDB,
-        "old-probe",
-        stage.first,
-        livenessProbe=make_old_probe("/var/lib/mysql", wrapped=own) | {"initialDelaySeconds": 20},
-    )
-    yield [db]
-    stage.until(lambda: FILE in db.run("ls -a /var/lib/mysql"), "the old probe has run")
-    assert "[old-write-probe]" in stage.cluster.run_plugin("doctor", check=False)
-    assert "Corrected: old-write-probe, probe-ends-start." in db.protect("--fix")
-    probe = db.pod["spec"]["containers"][0]["livenessProbe"]
-    assert (probe["exec"]["command"], probe["timeoutSeconds"]) == (own, 10)
-    assert (FILE in db.run("ls -a /var/lib/mysql"), db.list_lost_keys()) == (False, set())
-
-
-@story(STARTS)
-def test_fix_frees_a_postgres_that_the_old_probes_file_keeps_from_starting(stage):
-    db = stage.add(Postgres, "blocked", stage.first, livenessProbe=make_old_probe("/data"), **IN_SUB_PATH)
-    yield [db]
-    stage.until(lambda: FILE in db.run("ls -a /data"), "the old probe has run")
-    start_over(stage, db)
-    stage.until(db.count_restarts, "initdb fails")
-    assert "may have replaced a TCP" in db.protect("--fix")
-    stage.await_service(db)
-    assert FILE not in db.run("ls -a /data")
 
 
 def play_restore(stage, name, rows, **probes):

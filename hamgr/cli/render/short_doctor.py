@@ -24,7 +24,6 @@ from hamgr.api.verdict import Verdict
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.problems import end_sentence, merge_drains, merge_maintenance
 from hamgr.protect.workloads.advice import (
-    OLD_WRITE_PROBE,
     PROBE_ENDS_START,
     ROLLING_UPDATE,
     TEMPLATE_CODES,
@@ -44,7 +43,6 @@ _ANSWERS = {
 }
 _HEADLINES = {
     "ignores-sigterm": "every stop waits out the grace period and ends in a crash (mysqld_safe ignores SIGTERM)",
-    OLD_WRITE_PROBE: "the write probe of an earlier hamgr kills the server after a short stall of its disk",
     PROBE_ENDS_START: "a probe can kill the server during a long crash recovery",
     ROLLING_UPDATE: "with the strategy RollingUpdate, an upgrade can run two servers on the disk, or block failovers",
 }

@@ -27,11 +27,11 @@ from hamgr.protect.workloads.start_probes import (
     measure_start_limit,
 )
 from hamgr.protect.workloads.workload import Workload
-from hamgr.protect.workloads.write_probe import list_old_files, remove_write_step
 
-OLD_WRITE_PROBE, PROBE_ENDS_START, WRITE_PROBE = "old-write-probe", "probe-ends-start", "no-write-probe"
+PROBE_ENDS_START = "probe-ends-start"
+WRITE_PROBE = "no-write-probe"
 ROLLING_UPDATE = "rolling-update"
-TEMPLATE_CODES = ("ignores-sigterm", PROBE_ENDS_START, OLD_WRITE_PROBE)
+TEMPLATE_CODES = ("ignores-sigterm", PROBE_ENDS_START)
 """The problems in a pod template that `protect --fix` corrects."""
 _LONG_DELAY_S = 10
 _SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe")
@@ -54,8 +54,6 @@ def advise(workload: Workload, manager: str = "") -> Iterator[Finding]:
     for code, problem, spec in _find_problems(workload):
         if manager and workload.template:
             remedy = _advise_manifest(workload, manager, spec)
-        elif _has_probe_command(spec):
-            remedy = _advise_unquoted(workload)
         else:
             remedy = _advise_patch(workload, spec)
         if has_delay_price(spec):
@@ -75,21 +73,6 @@ def has_delay_price(spec: Obj) -> bool:
     """Return whether a patch of a workload's spec delays a liveness probe."""
     pod_spec = (spec.get("template") or {}).get("spec") or {}
     return any(map(delays_liveness, listed_in(pod_spec, "containers")))
-
-
-def _has_probe_command(spec: Obj) -> bool:
-    containers = listed_in((spec.get("template") or {}).get("spec") or {}, "containers")
-    return any("exec" in (each.get("livenessProbe") or {}) for each in containers)
-
-
-def _advise_unquoted(workload: Workload) -> _Remedy:
-    """The patch that unwraps the owner's liveness command holds that command, and so perhaps a password."""
-    if workload.template:
-        return _Remedy(f"Apply this patch with `hamgr protect {workload.id} --fix`, which restarts the pod", PATCH)
-    return _Remedy(
-        "In the manifest of its pod, delete the first four items of the liveness probe's command, which leaves your "
-        "own command. That change restarts the pod"
-    )
 
 
 def _advise_patch(workload: Workload, spec: Obj) -> _Remedy:
@@ -196,9 +179,9 @@ def _check_containers(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     # Once the kubelet has restarted a server, more than ten minutes may be what it needs.
     least_start_s = LONG_START_S if any(map(count_restarts, workload.pods)) else SHORT_START_S
     for container in listed_in(spec, "containers"):
-        problems = list(_check_old_probe(container))
+        problems: list[tuple[str, str, Obj]] = []
         if not spec.get("hostPID"):  # the hook would stop every MariaDB of the node
-            problems[:0] = _check_stop(container)
+            problems += _check_stop(container)
         if container in databases:
             problems += _check_start(container, least_start_s)
         for code, problem, change in problems:
@@ -224,35 +207,6 @@ def _check_start(container: Obj, least_s: int) -> Iterator[tuple[str, str, Obj]]
             "begins again after each kill; a restore that is killed leaves data missing"
         )
         yield PROBE_ENDS_START, problem, extend_start(container)
-
-
-def _check_old_probe(container: Obj) -> Iterator[tuple[str, str, Obj]]:
-    probe = container.get("livenessProbe")
-    if not (files := list_old_files(probe)):
-        return
-    own = remove_write_step(probe)
-    problem = (
-        "has the write probe of hamgr 0.5.0 or 0.6.0, which kills a working server after a short stall of its disk. "
-        f"Its file {' and '.join(files)} can keep initdb from running, and must be deleted after the probe"
-    )
-    if losses := explain_old_losses(container):
-        problem += f". {losses}"
-    yield OLD_WRITE_PROBE, problem, {"livenessProbe": {"exec": own["exec"]} if own else None}
-
-
-def explain_old_losses(container: Obj) -> str:
-    """Return what the patch of 0.5.0 or 0.6.0 may have replaced in a container that has its probe, or ""."""
-    losses = []
-    if not remove_write_step(container.get("livenessProbe")):
-        losses.append("a TCP, HTTP or gRPC liveness probe with its delay")
-    if (startup := container.get("startupProbe")) and not startup.get("initialDelaySeconds"):
-        losses.append("the startup probe's initialDelaySeconds and periodSeconds")
-    if not losses:
-        return ""
-    return (
-        f"The old patch may have replaced {', and '.join(losses)}. hamgr cannot restore that: compare the pod template "
-        "with your own manifest, or with an earlier revision in its rollout history"
-    )
 
 
 def _check_readiness(workload: Workload) -> Iterator[Finding]:

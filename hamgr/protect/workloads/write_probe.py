@@ -1,7 +1,4 @@
-"""The optional liveness probe that reveals a hung disk: the kubelet then tries to kill the container, and cannot.
-
-It also recognizes the probe of hamgr 0.5.0 and 0.6.0, which ended a server after a stall of 30 s and left a file.
-"""
+"""The optional liveness probe that reveals a hung disk: the kubelet then tries to kill the container, and cannot."""
 
 import re
 import shlex
@@ -13,8 +10,6 @@ from hamgr.kube.pod_events import PodEvent
 from hamgr.protect.workloads.known_images import identify_image
 from hamgr.protect.workloads.servers import Server, list_servers
 
-FILE = ".hamgr-probe"
-"""The old probe's file. Today's probe has none."""
 STALL_S = 180
 _PERIOD_S, _TIMEOUT_S = 10, 10
 _WRITES = re.compile(r"\b(insert|update|replace|dd|touch)\s", re.IGNORECASE)
@@ -25,10 +20,10 @@ _WRITE = (
     'said=$(exec 2>&1; export LC_ALL=C; d={}; [ -d "$d/mysql" ] || [ -s "$d/PG_VERSION" ] || exit 0; '
     'touch -c "$d"; exec dd if=/dev/null conv=fsync 1<"$d")'
 )
-_OLD_WRITE = "said=$(LC_ALL=C exec dd if=/dev/zero of={} bs=4096 count=1 conv=notrunc,fsync status=none 2>&1)"
 # Only a broken mount fails the probe. A restart would cure neither a full disk nor a missing permission.
 _JUDGE = 'case $said in *Read-only*|*Input/output*|*I/O*) echo "$said"; exit 1; esac'
 _RUN_OWN_COMMAND = 'exec "$@"'
+_QUOTED_PATH = r"""(?:'[^']*'|"'"|[^\s;'"])+"""  # as `shlex.quote` writes it
 
 
 def has_write_probe(server: Server) -> bool:
@@ -64,30 +59,24 @@ def make_write_probe(server: Server, directory: str) -> Obj | None:
     }
 
 
-def list_old_files(probe: Obj | None) -> list[str]:
-    """Return the files that the probe writes if it is exactly that of 0.5.0 or 0.6.0, and otherwise none."""
-    return _match_paths(probe, _OLD_WRITE)
-
-
 def remove_write_step(probe: Obj | None) -> Obj | None:
-    """Return the liveness probe as it is without hamgr's write, old or new; None if nothing else is left."""
-    if not (probe and (list_old_files(probe) or _match_paths(probe, _WRITE))):
+    """Return the liveness probe as it is without hamgr's write; None if nothing else is left."""
+    if not probe or not _has_write_step(probe):
         return probe
     wrapped = _read_command(probe)[4:]
     return probe | {"exec": {"command": wrapped}} if wrapped else None
 
 
-def _match_paths(probe: Obj | None, write: str) -> list[str]:
-    """Return the paths for which hamgr would have made this very script."""
+def _has_write_step(probe: Obj) -> bool:
+    """Return whether the probe's script is exactly one that `make_write_probe` makes."""
     command = _read_command(probe)
     if command[:2] != ["sh", "-c"] or len(command) < 3:
-        return []
-    before, _, after = write.partition("{}")
-    quoted = re.findall(rf"""{re.escape(before)}((?:'[^']*'|"'"|[^\s;'"])+){re.escape(after)}""", command[2])
-    steps = [step for path in quoted for step in (write.format(path), _JUDGE)]
+        return False
+    before, _, after = _WRITE.partition("{}")
+    after += f"; {_JUDGE}"
     if command[3:]:
-        steps.append(_RUN_OWN_COMMAND)
-    return [shlex.split(path)[0] for path in quoted] if command[2] == "; ".join(steps) else []
+        after += f"; {_RUN_OWN_COMMAND}"
+    return re.fullmatch(f"{re.escape(before)}{_QUOTED_PATH}{re.escape(after)}", command[2]) is not None
 
 
 def _read_command(probe: Obj | None) -> list[str]:

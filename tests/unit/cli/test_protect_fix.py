@@ -12,13 +12,11 @@ import pytest
 import yaml
 from click.testing import CliRunner
 from fixtures.checked_world import READY, CheckedWorld
-from fixtures.old_probes import make_old_probe
 from fixtures.terminal import pretend_terminal
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnosis
 from hamgr.api.status import Finding
-from hamgr.cli import old_probe_files as _old_probe_files
 from hamgr.cli import protect
 from hamgr.cli import restart_wait as _restart_wait
 from hamgr.cli.exits import CommandError
@@ -374,21 +372,6 @@ def test_the_write_probe_does_not_replace_a_tcp_probe(world):
     world.server["livenessProbe"] = {"tcpSocket": {"port": 3306}}
     result, patches = run_protect(world, "--yes", "--write-probe")
     assert ("would replace the liveness probe" in str(result.exception), patches) == (True, [])
-
-
-@pytest.mark.parametrize("error", ["", "forbidden"])
-def test_the_old_probes_file_is_removed_after_the_restart_or_its_command_is_printed(world, monkeypatch, error):
-    commands = []
-    monkeypatch.setattr(_old_probe_files, "_run", lambda command: commands.append(command) or error)
-    world.server["livenessProbe"] = make_old_probe("/var/lib/mysql")
-    set_pod(world)
-    result, (patch,) = run_protect(world, "--yes", "--fix")
-    assert (read_change(patch)["livenessProbe"], "hamgr-probe" in json.dumps(patch)) == (None, False)
-    assert list(map(shlex.join, commands)) == [
-        "kubectl -n default exec db-1 -c main -- rm -f /var/lib/mysql/.hamgr-probe"
-    ]
-    assert ("remove it with `kubectl" in result.stderr) is bool(error)
-    assert "may have replaced a TCP, HTTP or gRPC liveness probe" in result.stdout
 
 
 @pytest.mark.parametrize("flags", [["--yes"], ["--yes", "--fix"], ["--fix", "--dry-run"]])

@@ -3,10 +3,9 @@
 from copy import deepcopy
 
 import pytest
-from fixtures.old_probes import make_old_probe
 from hamgr_sandbox.plain_workloads import make_deployment
 
-from hamgr.kube.objects import DEPLOYMENT, PVC
+from hamgr.kube.objects import DEPLOYMENT
 from hamgr.protect.workloads.advice import advise, combine_patches, merge_changes
 from hamgr.protect.workloads.start_probes import measure_start_limit
 from hamgr.protect.workloads.workload import Workload
@@ -109,31 +108,6 @@ def test_a_sidecar_with_the_image_and_the_claim_gets_no_advice():
     mounts = [{"name": "data", "mountPath": "/data"}]
     backup = {"name": "backup", "image": "mariadb", "command": ["cron"], "volumeMounts": mounts, "livenessProbe": TCP}
     assert list_codes(make_workload(backup)) == []
-
-
-def test_the_old_probe_is_removed_and_its_possible_losses_are_named():
-    probes = {"livenessProbe": make_old_probe("/data"), "startupProbe": SOCKET | {"failureThreshold": 100}}
-    (finding,) = advise(make_workload(**probes))
-    assert finding.code == "old-write-probe"
-    assert [words in finding.text for words in ("TCP", "initialDelaySeconds", "/data/.hamgr-probe")] == [True] * 3
-    assert apply_fix(**probes) == {"startupProbe": probes["startupProbe"]}
-
-
-def test_a_command_that_the_old_probe_had_wrapped_is_restored_with_the_longer_timeout():
-    patched = apply_fix(livenessProbe=make_old_probe("/data", wrapped=PING["exec"]["command"]))
-    assert patched == {"livenessProbe": PING | {"timeoutSeconds": 10, "initialDelaySeconds": 3600}}
-
-
-@pytest.mark.parametrize("kind", [DEPLOYMENT, PVC])
-def test_no_advice_quotes_the_command_that_the_old_probe_had_wrapped(kind):
-    probe = make_old_probe("/data", wrapped=["check-db", "root", "canary"])
-    workload = make_workload(livenessProbe=probe)
-    if kind is PVC:
-        pod = workload.template | {"metadata": {"name": "db-0"}}
-        workload = Workload(PVC, {"metadata": {"name": "data", "namespace": "shop"}, "spec": {}}, (pod,))
-    found = {each.code: each.text for each in advise(workload)}
-    assert "canary" not in str(found)
-    assert ("first four items" if kind is PVC else "--fix`") in found["old-write-probe"]
 
 
 def test_a_slow_readiness_probe_gets_advice_and_no_patch():

@@ -4,12 +4,10 @@ import os
 import subprocess
 
 import pytest
-from fixtures.old_probes import make_old_probe
 
 from hamgr.protect.workloads.servers import Server
 from hamgr.protect.workloads.write_probe import (
     has_write_probe,
-    list_old_files,
     make_write_probe,
     remove_write_step,
 )
@@ -43,7 +41,7 @@ def test_the_probe_does_not_create_a_missing_directory(tmp_path):
 def test_the_probe_is_recognized_and_never_wraps_itself():
     probe = make_write_probe(make_server("/it's data", exec={"command": ["true"]}), "/it's data")
     patched = make_server("/it's data", **probe)
-    assert (has_write_probe(patched), list_old_files(probe)) == (True, [])
+    assert has_write_probe(patched)
     assert make_write_probe(patched, "/it's data") == probe
 
 
@@ -74,13 +72,8 @@ def test_an_image_that_may_lack_a_shell_gets_no_probe():
     assert make_write_probe(make_server("/data", image="etcd:3.6"), "/data") is None
 
 
-def test_the_old_probe_is_recognized_with_all_of_its_files():
-    probe = make_old_probe("/data", "/it's a backup")
-    assert list_old_files(probe) == ["/data/.hamgr-probe", "/it's a backup/.hamgr-probe"]
-    assert remove_write_step(probe) is None
-
-
 def test_a_probe_that_the_user_has_extended_is_theirs():
-    probe = make_old_probe("/data")
+    probe = make_write_probe(make_server("/data"), "/data")
+    assert remove_write_step(probe) is None
     probe["exec"]["command"][2] += "; mariadb-admin ping"
-    assert (list_old_files(probe), remove_write_step(probe)) == ([], probe)
+    assert remove_write_step(probe) == probe
