@@ -5,8 +5,7 @@
 profile: etcd
 # For profile light: the number of hamgrd pods, 2 to 10. 0: three, or two if Helm finds only two available nodes, and under `helm template`.
 replicas: 0
-# For profile light: how often an unchanged status is written to the store's Secret. The plugin of an earlier release needs 10s.
-# Empty: 60s in a new `helm install`. An upgrade keeps what is in force, and `helm template` gives 10s.
+# For profile light: how often an unchanged status is written to the store's Secret. Empty: 60s.
 statusRefresh: ""
 
 # The name under which hamgr keeps its records. It is fixed at the install: Helm refuses to change it.

@@ -7,7 +7,6 @@ import socket
 import ssl
 import sys
 from contextlib import suppress
-from pathlib import Path
 
 import click
 
@@ -17,7 +16,6 @@ from hamgr.cli.exits import CommandError
 from hamgr.store.config import Address, StoreConfig
 from hamgr.tls import make_client_context
 
-_SELF_SIGNED = 18  # X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT
 _CONNECT_S = 2.0
 _IDLE_S = 300.0  # gRPC pings every few seconds, so the caller is gone by then
 _CHUNK = 1 << 16  # more than a TLS record, so no decrypted bytes stay behind
@@ -27,25 +25,18 @@ def _connect(config: StoreConfig) -> socket.socket:
     errors = []
     for address in random.sample(config.addresses, len(config.addresses)):
         try:
-            try:
-                return _open(config, address, config.ca)
-            except ssl.SSLCertVerificationError as error:
-                if error.verify_code != _SELF_SIGNED or not config.cert:
-                    raise
-                # Chart 0.1.0 gave etcd and hamgrd one certificate, named like its authority. OpenSSL takes that for
-                # self-signed, so accept a server that has hamgrd's own certificate.
-                return _open(config, address, config.cert)
+            return _open(config, address)
         except OSError as error:
             errors.append(f"{address}: {error}")
     raise CommandError(f"cannot connect to etcd: {'; '.join(errors)}", Exit.UNAVAILABLE)
 
 
-def _open(config: StoreConfig, address: Address, trusted: Path | None) -> socket.socket:
+def _open(config: StoreConfig, address: Address) -> socket.socket:
     plain = socket.create_connection((address.host, address.port), _CONNECT_S)
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if not address.tls:
         return plain
-    context = make_client_context(trusted)
+    context = make_client_context(config.ca)
     context.set_alpn_protocols(["h2"])
     if config.cert:
         context.load_cert_chain(config.cert, config.key)

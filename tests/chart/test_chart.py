@@ -4,7 +4,6 @@ import base64
 import functools
 import json
 import re
-import shutil
 import socket
 import ssl
 import subprocess
@@ -379,12 +378,9 @@ def answers(store):
     return True
 
 
-@pytest.mark.parametrize("authority", ['(printf "%s-ca" $name)', "$name"], ids=["now", "kept from chart 0.1.0"])
-def test_the_relay_accepts_etcds_certificate(authority, tmp_path):
-    chart = shutil.copytree(CONFIG / "chart", tmp_path / "chart")
-    template = chart / "templates/etcd.yaml"
-    template.write_text(re.sub(r"genCA .* 3650", f"genCA {authority} 3650", template.read_text()))
-    text = helm.Chart.load(chart).render(THREE, name="hamgr", namespace="hamgr-system")["hamgr/templates/etcd.yaml"]
+def test_the_relay_accepts_etcds_certificate(tmp_path):
+    chart = helm.Chart.load(CONFIG / "chart")
+    text = chart.render(THREE, name="hamgr", namespace="hamgr-system")["hamgr/templates/etcd.yaml"]
     for name, data in next(yaml.safe_load_all(text))["data"].items():
         (tmp_path / name).write_bytes(base64.b64decode(data))
     files = {"ca": tmp_path / "ca.crt", "cert": tmp_path / "tls.crt", "key": tmp_path / "tls.key"}
@@ -393,14 +389,8 @@ def test_the_relay_accepts_etcds_certificate(authority, tmp_path):
     listener = socket.create_server(("127.0.0.1", 0))
     listener.settimeout(30)
 
-    def accept():
-        try:
-            return server.accept()
-        except OSError:  # the client broke off its first handshake
-            return server.accept()
-
     with context.wrap_socket(listener, server_side=True) as server, ThreadPoolExecutor(1) as pool:
-        accepted = pool.submit(accept)
+        accepted = pool.submit(server.accept)
         config = StoreConfig((f"https://127.0.0.1:{server.getsockname()[1]}",), "main", **files)
         with _connect(config) as client, accepted.result()[0]:
             assert client.getpeercert()

@@ -80,9 +80,8 @@ def test_going_back_to_the_earlier_release_keeps_the_cluster_file(cluster, way_b
 
 
 def test_the_store_is_written_once_a_minute_at_rest(cluster):
-    assert cluster.status().refresh_s == 10  # as the earlier release's plugin needs it
-    upgrade(cluster, "--set=statusRefresh=60s")
     cluster.await_whole(1)
+    assert cluster.status().refresh_s == 60
     cluster.until(lambda: cluster.status().leader != node_of(cluster.find_user("data-shop")))
     time.sleep(15)  # the leader is calm after ten seconds
     versions = set()

@@ -7,9 +7,7 @@
 {{- if not (regexMatch "^([1-9][0-9]*(s|min)?)?$" (toString (.Values.statusRefresh | default ""))) }}
 {{- fail "statusRefresh must be a duration such as 10s or 60s" }}
 {{- end }}
-{{- /* The plugin of an earlier release would call a slower status old, so only a new install gets one unasked. */}}
-{{- $isNew := and .Release.IsInstall (lookup "v1" "Namespace" "" "kube-system") }}
-{{- with .Values.statusRefresh | default (ternary (dig "times" "status-refresh" "" $installed) "60s" (empty $isNew)) }}{{ $_ := set $own "times" (dict "status-refresh" .) }}{{ end }}
+{{- $_ := set $own "times" (dict "status-refresh" (.Values.statusRefresh | default "60s")) }}
 {{- else }}
 {{- $endpoints := include "hamgr.etcdEndpoints" . | fromYamlArray }}
 {{- $_ := set $own "etcd" (dict "endpoints" $endpoints "ca" "etcd/ca.crt" "cert" "etcd/tls.crt" "key" "etcd/tls.key") }}
