@@ -11,7 +11,7 @@ from typing import Any, ClassVar, cast
 
 from hamgr.api.exits import Exit
 from hamgr.api.status import CRITICAL, Finding
-from hamgr.api.wire import from_value
+from hamgr.api.wire import from_value, to_value
 
 VERSION = 1
 """Rises when a request's meaning changes, or when leaving a new field out would do something else than was asked."""
@@ -59,9 +59,14 @@ class Request[A]:
         """The request in one line, for the record: what is at its default is left out. name: names its subject."""
         words = [self.kind]
         for item in fields(cast("Any", self)):
-            if (value := getattr(self, item.name)) != item.default:
+            value = getattr(self, item.name)
+            if item.repr and value != item.default:
                 words.append(f"{item.name}={_short(name(value) if value == self.subject else value)}")
         return " ".join(words)
+
+    def to_body(self) -> dict[str, Any]:
+        """Return the request as it is sent to the leader."""
+        return to_value(self)
 
     def read_answer(self, value: object) -> A:
         """The leader's answer. Raises NotUnderstood."""
@@ -712,12 +717,23 @@ class TargetRole(Request[Overridden]):
 
 @dataclass(frozen=True, slots=True)
 class Restart(Request[Done]):
-    """Stops a resource, and lets it run again once it is stopped. anyway: though it could not start again."""
+    """Stops a resource, and lets it run again once it is stopped. anyway: though it could not start again.
+
+    change: what the restart is for. It gets an event of its own, so the record of the order leaves it out.
+    """
 
     kind = "restart"
     answer = Done
     resource: str
     anyway: bool = False
+    change: str = field(default="", repr=False)
+
+    def to_body(self) -> dict[str, Any]:
+        """Leave out an empty `change`, because the leader of 0.9 refuses that field."""
+        body = to_value(self)
+        if not self.change:
+            del body["change"]
+        return body
 
 
 @dataclass(frozen=True, slots=True)
@@ -878,17 +894,6 @@ class AnnounceTrial(Request[Done]):
     answer = Done
     node: str
     within_s: float
-
-
-@dataclass(frozen=True, slots=True)
-class ExplainRestart(Request[Done]):
-    """Names the change that the next restart of a set is for. It is no field of `Restart`, which 0.8 would refuse."""
-
-    kind = "explain-restart"
-    only_asks = True
-    answer = Done
-    resource: str
-    change: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,6 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Done, NotUnderstood, Request
-from hamgr.api.wire import to_value
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.store.errors import RequestTimeout, StoreError
@@ -72,7 +71,7 @@ def follow[A](store: Store, request: Request[A], timeout_s: float, on_told: Call
 
 def _ask[A](store: Store, request: Request[A], timeout_s: float, on_told: Callable[[object], None] | None) -> A:
     requests = Requests(store)
-    ticket = requests.submit(request.kind, to_value(request), ttl_s=round(timeout_s) + 10)
+    ticket = requests.submit(request.kind, request.to_body(), ttl_s=round(timeout_s) + 10)
     try:
         if store.get("leader") is None:
             cause = "" if store.read(MEMBERS).entries else ". No hamgrd runs; `hamgr status` says how to start it"

@@ -2,17 +2,17 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import ExplainRestart, Restart, TableUpgrade
+from hamgr.api.requests import NotUnderstood, Restart, TableUpgrade
 from hamgr.cib.instances import base_of
 from hamgr.cli.connection import Target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.handover import connect
-from hamgr.cli.leader_client import ask_through, confirm, inform
+from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document
 from hamgr.cli.rolling_restart import await_restart, list_rejections
@@ -29,6 +29,7 @@ from hamgr.kube.pods import has_ended, has_run
 from hamgr.resources.adoption.server_change import ServerChange
 from hamgr.resources.adoption.workload import Patch, Workload
 from hamgr.store.errors import StoreError
+from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
 
 _USUAL_S = 1800.0  # each server may take long to shut down, start and catch up
@@ -57,9 +58,9 @@ def change_servers(
             question = f"Restart the servers of {workload} one by one? Clients reconnect once, at the switchover."
             finality = change.explain_finality(container, pods)
             confirm(f"{finality}\n{question}".lstrip(), yes)
-            inform(store, ExplainRestart(server, change.describe()))
+            order = Restart(server, change=change.describe())
             meanwhile = tables.upgrade_primary if finality else bool
-            _roll_out(store, kube, server, (patch, reverse), wait_s or _USUAL_S, meanwhile)
+            _roll_out(store, kube, order, (patch, reverse), wait_s or _USUAL_S, meanwhile)
         failure = tables.upgrade_all() if change.image else ""
     upgraded = "" if failure else describe_upgrades(tables.results)
     if output == TEXT:
@@ -117,17 +118,18 @@ def _find_set(store: Store, kube: Kube, name: str) -> tuple[str, str, Workload]:
 def _roll_out(
     store: Store,
     kube: Kube,
-    server: str,
+    order: Restart,
     patches: tuple[Patch, Patch],
     timeout_s: float,
     meanwhile: Callable[[Workload], object],
 ) -> None:
     """The workload gets its old template back if no server has run with the new one."""
+    server = order.resource
     patch, reverse = patches
     patch.apply(kube)
     workload = Workload(patch.kind, kube.get(patch.kind.path(patch.name, patch.namespace)))
     try:
-        ask_through(store, Restart(server))
+        _request_restart(store, order)
     except CommandError:
         reverse.apply(kube)
         raise
@@ -142,6 +144,17 @@ def _roll_out(
         raise CommandError(f"the replica did not start with this change, so it was undone: {why}") from None
     if not _is_rolled_out(kube, workload, server):
         raise CommandError(f"not every server of {workload} runs with this change: `hamgr status` says why")
+
+
+def _request_restart(store: Store, order: Restart) -> None:
+    """Raises as `ask_through`. The leader of 0.9 does not know `change`, so it is asked again without that."""
+    try:
+        ask_through(store, order)
+    except RequestRefused as refusal:
+        if refusal.exit_code != NotUnderstood.code:
+            raise
+        ask_through(store, replace(order, change=""))
+        click.echo("The leader runs an earlier release, so `hamgr incident` will not name this change.", err=True)
 
 
 def _list_pods(kube: Kube, workload: Workload, server: str) -> list[Obj]:

@@ -225,7 +225,6 @@ class RequestHandlers:
             api.Debug: self._debug,
             api.Drill: self._drill,
             api.EndDrill: self._drills.conclude,
-            api.ExplainRestart: partial(explain_restart, leader.recorder),
             api.Fence: self._fence,
             api.ForgetSet: lambda order, _by: Inquiry(forget_set(leader.cluster, kube, cache, leadership, order)),
             api.ListDevices: self._list_devices,
@@ -623,7 +622,9 @@ class RequestHandlers:
         stopped = self._cluster_state.overrides.resource_meta(name, "target-role", "Stopped")
         what = f"{'an instance of ' if is_set else ''}{self._cluster.names.of(name)}"
         self._orders.refuse_beside_foreign_pods(what, stopped, "`hamgr status` warns of it until then")
-        return self._sets.restart(name, by) if is_set else self._orders.restart(order, by)
+        done = self._sets.restart(name, by) if is_set else self._orders.restart(order, by)
+        explain_restart(self._recorder, order, by)
+        return done
 
     def _set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         self._node(order.node)

@@ -16,11 +16,13 @@ _LONGEST_CHANGE = 200
 _CONVERSIONS = {"replicate": "a planned conversion to a pair", "unreplicate": "a planned conversion to a single server"}
 
 
-def explain_restart(recorder: EventRecorder, order: api.ExplainRestart, by: str) -> api.Done:
+def explain_restart(recorder: EventRecorder, order: api.Restart, by: str) -> None:
+    """Record the change that an accepted restart is for, if the order names one."""
+    if not order.change:
+        return
     change = order.change[:_LONGEST_CHANGE]
     text = f"{by} restarts {order.resource} for this change: {change}"
     recorder.emit(RESTART_EXPLAINED, text, resource=order.resource, reason=change, by=by)
-    return api.Done()
 
 
 def record_conversion(

@@ -10,7 +10,6 @@ from urllib.parse import quote
 
 from hamgr.api.requests import PlanFence, Request
 from hamgr.api.status import StatusDoc
-from hamgr.api.wire import to_value
 from hamgr.clusterfile.load import load_yaml
 from hamgr.fencing.fencer.level_table import cluster_file_levels
 from hamgr.fencing.fencer.records import Outcome
@@ -353,7 +352,7 @@ class Harness:
     def ask(self, request: Request[Any], timeout_s: float = _REQUEST_TIMEOUT_S) -> None:
         """Ask the leader for something and wait for the answer. Raises StoreError."""
         requests = Requests(self.store)
-        requests.wait(requests.submit(request.kind, to_value(request), ttl_s=round(timeout_s) + 1), timeout_s)
+        requests.wait(requests.submit(request.kind, request.to_body(), ttl_s=round(timeout_s) + 1), timeout_s)
 
 
 def _lives(pod: Mapping[str, Any]) -> bool:

@@ -32,7 +32,6 @@ def change(monkeypatch, capsys):
     monkeypatch.setattr(set_server, "_list_pods", lambda *_: pods)
     monkeypatch.setattr(set_server, "_is_rolled_out", lambda *_: True)
     monkeypatch.setattr(set_server, "_roll_out", roll_out)
-    monkeypatch.setattr(set_server, "inform", lambda *_: None)
 
     def run(word, *answers):
         left = list(answers)

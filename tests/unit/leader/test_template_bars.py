@@ -8,6 +8,7 @@ from fixtures.supply import supply
 from hamgr_agents.template_history import TemplateHistory
 
 from hamgr.api import requests as api
+from hamgr.api.events import RESTART_EXPLAINED
 from hamgr.api.wire import to_value
 from hamgr.cib import history
 from hamgr.kube.objects import lent_template
@@ -161,3 +162,22 @@ def test_rolling_restart_ends_at_the_first_failure_and_can_be_repeated():
     assert master in rollout.world.promoted
     rollout.request(api.Restart("set"))
     assert len(rollout.run()) == 3
+
+
+def list_explanations(rollout):
+    return [each.text for each in rollout.world.events if each.code == RESTART_EXPLAINED]
+
+
+def test_the_change_of_an_accepted_restart_is_recorded_once():
+    rollout = Rollout("n1 n2", "n1 n3", PAIR)
+    rollout.request(api.Restart("set", change="set image=db:2"))
+    (text,) = list_explanations(rollout)
+    assert text.endswith("restarts set for this change: set image=db:2")
+    assert [each.text for each in rollout.world.events if "db:2" in each.text] == [text]
+
+
+def test_the_change_of_a_refused_restart_is_not_recorded():
+    rollout = Rollout("n1 n2", "n1 n3", PAIR)
+    with pytest.raises(Refusal):
+        rollout.request(api.Restart("missing", change="set image=db:2"))
+    assert list_explanations(rollout) == []

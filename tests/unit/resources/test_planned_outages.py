@@ -11,7 +11,7 @@ from hamgr.alerts.message import message_of
 from hamgr.api.acceptance import ACCEPTABLE, digest_tables, make_meta
 from hamgr.api.codes import WARNING, YES, look_up
 from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
-from hamgr.api.requests import AnnounceTrial, EndDrill, ExplainRestart, RecordConversion
+from hamgr.api.requests import AnnounceTrial, EndDrill, RecordConversion, Restart
 from hamgr.cli.render.protected import render_short_status
 from hamgr.cli.render.status import render_status
 from hamgr.leader.requests.drills import Drills
@@ -48,7 +48,7 @@ def restart(site):
 def test_a_rolling_restart_has_its_change_as_the_cause_and_a_later_one_has_not(pair):
     change = ServerChange.parse(["server.max_connections=500", "server.wsrep_sst_auth=1234"]).describe()
     assert change == "set server.max_connections=500 server.wsrep_sst_auth=..."
-    explain_restart(pair.leader.recorder, ExplainRestart("db-db", change), "anna")
+    explain_restart(pair.leader.recorder, Restart("db-db", change=change), "anna")
     restart(pair)
     assert pair.read_chat()[0] == f"{NAME} pauses writes for a planned restart ({change})"
     restart(pair)
