@@ -73,7 +73,10 @@ def history_(ctx: click.Context, /, output: str) -> int:
         store.close()
     if output != TEXT:
         click.echo(
-            as_document([{k: v for k, v in asdict(one).items() if k != "mod_revision"} for one in found], output)
+            as_document(
+                [{k: v for k, v in asdict(one).items() if k not in ("mod_revision", "released")} for one in found],
+                output,
+            )
         )
         return Exit.OK
     befores = [None, *found[:-1]]

@@ -3,6 +3,7 @@
 import socket
 import time
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from hamgr.api.exits import Exit
@@ -37,7 +38,9 @@ def require_ours(store: Store) -> None:
         )
 
 
-def write(store: Store, before: Revision | None, text: str, file: str) -> Revision:
+def write(
+    store: Store, before: Revision | None, text: str, file: str, released: tuple[str, str] | None = None
+) -> Revision:
     """Put a cluster file in force in place of `before`. Raises CommandError when another one is by now, StoreError."""
     check_format(store)
     new = Revision(
@@ -46,6 +49,7 @@ def write(store: Store, before: Revision | None, text: str, file: str) -> Revisi
         by=f"{find_user_name()}@{socket.gethostname()}",
         at=datetime.now(UTC).isoformat(timespec="seconds"),
         file=file,
+        released=released,
     )
     if before is not None:  # kept before it is replaced; each alone fits into a request, both might not
         store.transact(puts={before.key: before.document()}, deletes=(before.oldest,))
@@ -54,7 +58,7 @@ def write(store: Store, before: Revision | None, text: str, file: str) -> Revisi
     except CompareFailed:
         raise stale(store, before) from None
     _await_status(store, new.number)
-    return Revision(new.number, text, new.by, new.at, file, mod_revision)
+    return replace(new, mod_revision=mod_revision)
 
 
 def _await_status(store: Store, number: int) -> None:

@@ -57,12 +57,12 @@ class StoreLeader:
     def require_own_file(self) -> None:
         require_ours(self.store)
 
-    def write_file(self, before: str, after: str, origin: str) -> None:
+    def write_file(self, before: str, after: str, origin: str, released: tuple[str, str] | None = None) -> None:
         revision = revisions.current(self.store)
         if self.read_text(revision) != before:
             raise _Overtaken
         try:
-            write(self.store, revision, after, origin)
+            write(self.store, revision, after, origin, released)
         except CommandError as error:  # its only one
             raise _Overtaken from error
 

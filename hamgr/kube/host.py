@@ -14,8 +14,8 @@ from hamgr.cib.typed import checked
 from hamgr.kube.mounts import mount_points, mounts_with_options
 from hamgr.kube.volumes import Volume
 
-# Never reword this. Version 0.8 stores and compares it: for any other `unseen` it would warn of each such daemon.
-_NO_HOST_ACCESS_IN_0_8 = "it has no access to its host"
+# Version 0.9 stores and compares this sentence in place of `has_host_access`. Keep it while 0.9 may share the store.
+_NO_HOST_ACCESS_IN_0_9 = "it has no access to its host"
 _MIB = 1024 * 1024
 _DEAD = frozenset({"ro", "emergency_ro", "shutdown"})  # the last two are ext4's, since Linux 6.15
 _BOUND = "/volumes/kubernetes.io~csi/"
@@ -70,14 +70,16 @@ class HostView:
     def to_json(self) -> dict[str, Any]:
         """As JSON's values."""
         value = asdict(self)
-        return value if value.pop("has_host_access") else value | {"unseen": _NO_HOST_ACCESS_IN_0_8}
+        if not self.has_host_access:
+            value["unseen"] = _NO_HOST_ACCESS_IN_0_9
+        return value
 
     @classmethod
     def from_json(cls, value: Any) -> HostView:
         """Read `to_json`'s answer. Raises ValueError."""
         try:
             disks = {str(pv): DiskView(**entry) for pv, entry in value["disks"].items()}
-            has_access = value["unseen"] != _NO_HOST_ACCESS_IN_0_8
+            has_access = value.get("has_host_access", value["unseen"] != _NO_HOST_ACCESS_IN_0_9)
             unseen = value["unseen"] if has_access else ""
             return checked(cls(value["kubelet"], disks, tuple(value["leftovers"]), value["blind"], unseen, has_access))
         except (TypeError, AttributeError, KeyError) as error:

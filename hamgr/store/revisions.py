@@ -14,14 +14,17 @@ REVISIONS = "revisions/"
 CONFIG_OWNER = "state/config-owner"
 """NAMESPACE/NAME of the ConfigMap that the leader takes the cluster file from; absent: operators apply it."""
 _KEPT = 50
-# Never reword this. Version 0.8 stores and parses it, to finish an interrupted `release`, and would drop any other key.
-_RELEASE_IN_0_8 = "release {workload} -n {namespace}"
-_RELEASE = re.compile(_RELEASE_IN_0_8.format(workload=r"(\S+)", namespace=r"(\S+)"))
+# Version 0.9 parses this sentence in `file`, and drops the key `released`. Keep it while 0.9 may share the store.
+_RELEASE_IN_0_9 = "release {workload} -n {namespace}"
+_RELEASE = re.compile(_RELEASE_IN_0_9.format(workload=r"(\S+)", namespace=r"(\S+)"))
 
 
 @dataclass(frozen=True, slots=True)
 class Revision:
-    """An applied cluster file. number: 1 is the first; mod_revision: etcd's, of the one in force, else 0."""
+    """An applied cluster file. number: 1 is the first; mod_revision: etcd's, of the one in force, else 0.
+
+    released: the namespace and KIND/NAME of the workload that `release` has removed with this revision.
+    """
 
     number: int
     text: str
@@ -29,6 +32,7 @@ class Revision:
     at: str = ""
     file: str = ""
     mod_revision: int = 0
+    released: tuple[str, str] | None = None
 
     @property
     def key(self) -> str:
@@ -40,26 +44,23 @@ class Revision:
         """The key that is not kept any more once this revision has its own."""
         return f"{REVISIONS}{self.number - _KEPT + 1:06d}"
 
-    @property
-    def released(self) -> tuple[str, str] | None:
-        """The namespace and KIND/NAME of the workload that `release` has removed with this revision."""
-        found = _RELEASE.fullmatch(self.file)
-        return (found[2], found[1]) if found else None
-
-    def document(self) -> dict[str, str | int]:
+    def document(self) -> dict[str, object]:
         """As etcd has it."""
-        return {
+        document: dict[str, object] = {
             "text": self.text,
             "file": self.file,
             "applied_by": self.by,
             "applied_at": self.at,
             "revision": self.number,
         }
+        if self.released is not None:
+            document["released"] = list(self.released)
+        return document
 
 
 def describe_release(namespace: str, workload: str) -> str:
     """Return the `file` of the revision that releases a workload. workload: KIND/NAME."""
-    return _RELEASE_IN_0_8.format(workload=workload, namespace=namespace)
+    return _RELEASE_IN_0_9.format(workload=workload, namespace=namespace)
 
 
 def current(store: Store) -> Revision | None:
@@ -86,4 +87,12 @@ def owner(store: Store) -> str:
 def _read(value: Mapping[str, object], mod_revision: int = 0) -> Revision:
     number = value.get("revision")
     text, by, at, file = (str(value.get(key, "")) for key in ("text", "applied_by", "applied_at", "file"))
-    return Revision(number if type(number) is int else 0, text, by, at, file, mod_revision)
+    return Revision(number if type(number) is int else 0, text, by, at, file, mod_revision, _read_released(value))
+
+
+def _read_released(value: Mapping[str, object]) -> tuple[str, str] | None:
+    match value.get("released"):
+        case [str(namespace), str(workload)]:
+            return namespace, workload
+    found = _RELEASE.fullmatch(str(value.get("file", "")))
+    return (found[2], found[1]) if found else None

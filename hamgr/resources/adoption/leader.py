@@ -34,8 +34,8 @@ class Leader(Protocol):
     def require_own_file(self) -> None:
         """Refuse if the cluster file is kept in a ConfigMap."""
 
-    def write_file(self, before: str, after: str, origin: str) -> None:
-        """Raise FileChanged if the applied file is no longer `before`. origin: for its history."""
+    def write_file(self, before: str, after: str, origin: str, released: tuple[str, str] | None = None) -> None:
+        """Raise FileChanged if the applied file is no longer `before`. origin, released: for its history."""
 
     def is_in_history(self, resource: str) -> bool:
         """Return whether the applied file or an earlier one has this resource."""

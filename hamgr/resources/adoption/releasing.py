@@ -34,8 +34,9 @@ class Release:
         self._has_file = before.is_applied
         resources = find_resources(before.file, workload)
         self.ids = {resource.id for resource in resources}
-        origin = describe_release(workload.namespace, str(workload))
-        _, self._removal = remove_resources(leader, before, self.ids, origin)
+        released = (workload.namespace, str(workload))
+        origin = describe_release(*released)
+        _, self._removal = remove_resources(leader, before, self.ids, origin, released)
         named = {holdings_of(one).service for one in resources if isinstance(one, Primitive)}
         if not resources and is_adopted(workload.obj):
             named = set(map(name_of, workload.find_services(kube)))

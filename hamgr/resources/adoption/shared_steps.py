@@ -29,12 +29,14 @@ def delete_read_service(handover: Handover, stem: str) -> list[Delete]:
     return [Delete(SERVICE, each) for each in services if is_made_for(each, stem)]
 
 
-def remove_resources(leader: Leader, before: ClusterText, ids: set[str], origin: str) -> tuple[ClusterText, list[Step]]:
+def remove_resources(
+    leader: Leader, before: ClusterText, ids: set[str], origin: str, released: tuple[str, str] | None = None
+) -> tuple[ClusterText, list[Step]]:
     """Return the cluster file without these resources, and the step that applies it."""
     if not ids:
         return before, []
     after = leader.check_file(remove_entries(before.text, ids), f"the cluster file without {some_of(sorted(ids))}")
-    return after, [WriteFile(before.text, after.text, origin, tuple(sorted(ids)))]
+    return after, [WriteFile(before.text, after.text, origin, tuple(sorted(ids)), released)]
 
 
 def await_stop(handover: Handover, leader: Leader, more_claims: Sequence[str] = ()) -> Do:

@@ -47,12 +47,16 @@ class Delete:
 
 @dataclass(frozen=True, slots=True)
 class WriteFile:
-    """Replace the cluster file. origin: for its history. removed: the resources that go, if that is the change."""
+    """Replace the cluster file. origin: for its history. removed: the resources that go, if that is the change.
+
+    released: as in `Revision`.
+    """
 
     before: str
     after: str
     origin: str
     removed: tuple[str, ...] = ()
+    released: tuple[str, str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,9 +141,9 @@ def _run_step(step: Step, handover: Handover, leader: Leader | None) -> None:
         case Delete(kind, obj):
             with suppress(NotFound, Conflict):
                 handover.kube.delete(kind.path(name_of(obj), namespace_of(obj)), uid=uid_of(obj), grace=0)
-        case WriteFile(before, after, origin):
+        case WriteFile(before, after, origin, released=released):
             assert leader is not None
-            leader.write_file(before, after, origin)
+            leader.write_file(before, after, origin, released)
         case Do():
             step.action()
 

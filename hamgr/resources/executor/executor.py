@@ -41,6 +41,7 @@ from hamgr.resources.executor.agent import (
 )
 from hamgr.resources.executor.operations import Op, OpResult
 from hamgr.resources.executor.primary_check import PrimaryCheck
+from hamgr.resources.executor.reads import add_reads_code
 from hamgr.resources.executor.registry import Registry, UnknownAgent
 from hamgr.resources.executor.sets import PREFIXES, NoRecord, Peer, SharedRecord
 from hamgr.store.errors import StoreError, StoreUnavailable
@@ -700,7 +701,7 @@ class Executor:
                 queue_ms=round((run.started_at - run.queued_at) * 1000),
                 attributes={
                     name: READ.masked(value) if value and name.startswith(PREFIXES) else value
-                    for name, value in result.attributes.items()
+                    for name, value in add_reads_code(op.resource, result.attributes).items()
                 },
                 waiting=result.waiting,
                 acted=result.acted,

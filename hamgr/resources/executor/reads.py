@@ -1,17 +1,18 @@
-"""How an instance's attribute `READS` stores whether it serves reads.
+"""How an instance's attributes store whether it serves reads.
 
-Decisions use the code. The attribute has room for one value, which version 0.8 compares and shows, so a code is stored
-as the value that 0.8 knows.
+`READS` has `yes`, or the reason why not. Decisions depend on one of those reasons, so `READS_CODE` has a code beside
+it. Version 0.9 knows only `READS`, and compares the sentence.
 """
 
 from collections.abc import Mapping
 from enum import Enum, auto
 
-from hamgr.resources.executor.sets import READS
+from hamgr.resources.executor.sets import READS, READS_CODE
 
-# Never reword this. With any other value, version 0.8 would restart a demoted primary as if nobody relied on it.
+# Keep this wording while 0.9 may lead. With another, it would restart a demoted primary as if nobody relied on it.
 WAITS_FOR_ROUTING = "it was demoted, and hamgr disconnects the clients that are still routed to it"
-"""The stored value of that code. `describe_reads` has the wording for people."""
+"""The reason that an agent reports. `describe_reads` has the wording for people."""
+_ROUTING_CODE = "waits-for-routing"
 
 
 class ReadsCode(Enum):
@@ -21,12 +22,24 @@ class ReadsCode(Enum):
     UNFIT = auto()  # it serves none, for the reason that its agent has stored
 
 
-_CODES = {None: ReadsCode.UNKNOWN, "yes": ReadsCode.SERVES, WAITS_FOR_ROUTING: ReadsCode.WAITS_FOR_ROUTING}
+def add_reads_code(instance: str, reported: Mapping[str, str | None]) -> Mapping[str, str | None]:
+    """Return the attributes of an agent's result with the code of its reason. Any other reason removes the code."""
+    if f"{READS}{instance}" not in reported:
+        return reported
+    code = _ROUTING_CODE if reported[f"{READS}{instance}"] == WAITS_FOR_ROUTING else None
+    return {**reported, f"{READS_CODE}{instance}": code}
 
 
 def read_reads_code(instance: str, attributes: Mapping[str, str]) -> ReadsCode:
     """attributes: of the instance's node."""
-    return _CODES.get(attributes.get(f"{READS}{instance}"), ReadsCode.UNFIT)
+    reason = attributes.get(f"{READS}{instance}")
+    if reason is None:
+        return ReadsCode.UNKNOWN
+    if reason == "yes":  # before the code, which a leader of 0.9 does not remove
+        return ReadsCode.SERVES
+    if attributes.get(f"{READS_CODE}{instance}") == _ROUTING_CODE or reason == WAITS_FOR_ROUTING:
+        return ReadsCode.WAITS_FOR_ROUTING
+    return ReadsCode.UNFIT
 
 
 def describe_reads(instance: str, attributes: Mapping[str, str]) -> str:

@@ -42,6 +42,7 @@ __all__ = [
     "PRIMARY",
     "PROMOTED",
     "READS",
+    "READS_CODE",
     "REPLICA_LAGS",
     "SAVED",
     "SEED",
@@ -80,6 +81,8 @@ READS, WRITES = "reads-", "writes-"
 """Prefixes of attributes, each followed by the instance, that are for people and for the agent `service`:
 `yes` where it may serve reads, else why not; and of a promoted one why writes to it wait, if they
 do. The scheduler is not asked because of them."""
+READS_CODE = "no-reads-code-"
+"""Prefix of an attribute with a code for the reason in `READS`, if decisions depend on that reason."""
 ORDERED_BY_HAMGR = "hamgr"
 """The first word of `order_reseed` if an agent asked for the reseed. Otherwise that word names the operator."""
 SEED = "seed-"
@@ -132,6 +135,7 @@ PREFIXES = (
     OLD_PRIMARY,
     STATE,
     READS,
+    READS_CODE,
     WRITES,
     SEED,
     SAVED,

@@ -59,10 +59,10 @@ class SharedWorld(World):
         refusal = Finding("resource-unpromoted", self.refusal, CRITICAL, "db-set", data={REFUSAL: CANNOT_INITIALIZE})
         return replace(status, findings=(refusal,))
 
-    def write_file(self, before, after, origin=""):
+    def write_file(self, before, after, origin="", released=None):
         if origin.startswith("unreplicate"):
             self._fire("undo")
-        super().write_file(before, after, origin)
+        super().write_file(before, after, origin, released)
 
     @property
     def server(self):

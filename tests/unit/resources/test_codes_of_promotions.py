@@ -1,6 +1,7 @@
 """What an agent says of a promotion reaches the status and the incident as fields, whatever its words are."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from unit.resources.test_adopted_outages import Site, write_pair
@@ -10,8 +11,8 @@ from hamgr.api.promotion_verdict import judge_promotions
 from hamgr.cib.ocf import ExecStatus, Ocf
 from hamgr.kube.host import HostView
 from hamgr.resources.executor.operations import OpResult
-from hamgr.resources.executor.reads import WAITS_FOR_ROUTING
-from hamgr.store.revisions import Revision, describe_release
+from hamgr.resources.executor.reads import WAITS_FOR_ROUTING, ReadsCode, add_reads_code, read_reads_code
+from hamgr.store.revisions import Revision, current, describe_release
 from hamgr.store.upgrade import parse_event
 
 
@@ -54,9 +55,9 @@ def test_the_sentences_that_other_releases_compare_are_not_reworded():
     assert describe_release("shop", "deployment/db") == "release deployment/db -n shop"
 
 
-def test_a_daemon_without_access_to_its_host_is_stored_as_release_0_8_stores_it():
+def test_a_daemon_without_access_to_its_host_has_a_code_beside_the_sentence_of_release_0_9():
     stored = {"kubelet": "", "disks": {}, "leftovers": (), "blind": False, "unseen": "it has no access to its host"}
-    assert HostView(has_host_access=False).to_json() == stored
+    assert HostView(has_host_access=False).to_json() == stored | {"has_host_access": False}
     view = HostView.from_json(stored)
     assert (view.has_host_access, view.unseen, view.is_complete) == (False, "", False)
 
@@ -66,4 +67,22 @@ def test_a_daemon_without_access_to_its_host_is_stored_as_release_0_8_stores_it(
     [("release deployment/db -n shop", ("shop", "deployment/db")), ("unreplicate deployment/db -n shop", None)],
 )
 def test_a_revision_says_which_workload_it_has_released(origin, released):
-    assert Revision(1, "", file=origin).released == released
+    assert read_revision({"file": origin}).released == released
+
+
+def read_revision(document):
+    return current(SimpleNamespace(get=lambda _key: SimpleNamespace(value=document, mod_revision=1)))
+
+
+def test_a_stored_code_holds_with_any_wording():
+    released = ("shop", "deployment/db")
+    assert read_revision(Revision(1, "", file="reworded", released=released).document()).released == released
+    assert not HostView.from_json(HostView(has_host_access=False).to_json() | {"unseen": "reworded"}).has_host_access
+    attributes = add_reads_code("db:0", {"reads-db:0": WAITS_FOR_ROUTING}) | {"reads-db:0": "reworded"}
+    assert read_reads_code("db:0", attributes) is ReadsCode.WAITS_FOR_ROUTING
+
+
+def test_the_code_of_a_demoted_instance_ends_with_its_reason():
+    demoted = add_reads_code("db:0", {"reads-db:0": WAITS_FOR_ROUTING})
+    assert read_reads_code("db:0", demoted | add_reads_code("db:0", {"reads-db:0": "it lags"})) is ReadsCode.UNFIT
+    assert read_reads_code("db:0", demoted | {"reads-db:0": "yes"}) is ReadsCode.SERVES  # as release 0.9 leaves it
