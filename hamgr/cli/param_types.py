@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-lazy from hamgr.clusterfile.options import duration_ms
+lazy from hamgr.clusterfile.options import parse_duration_s
 
 _YEAR_S = 31536000
 _UNITS_S = {"s": 1, "sec": 1, "m": 60, "min": 60, "h": 3600, "hr": 3600, "d": 86400, "w": 604800, "y": 31536000}
@@ -59,7 +59,7 @@ class Moment(click.ParamType):  # type: ignore[type-arg]  # click 8.1 has no typ
 
 
 class Span(click.ParamType):  # type: ignore[type-arg]  # as above
-    """A span of time as the cluster file writes it: `30s`, `5min`, `2h`. Its value is seconds, above 0."""
+    """A span of time, such as `30s`, `5min`, `2h` or `1d`. Its value is seconds, above 0."""
 
     name = "duration"
 
@@ -68,7 +68,7 @@ class Span(click.ParamType):  # type: ignore[type-arg]  # as above
         if isinstance(value, float):
             return value
         try:
-            seconds = duration_ms(str(value)) / 1000
+            seconds = parse_duration_s(str(value))
         except ValueError as error:
             self.fail(str(error), param, ctx)
         if seconds <= 0:

@@ -13,6 +13,7 @@ _DURATION = re.compile(
     r"\s*\d+\s*(us|usec|ms|msec|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?)?\s*\Z", re.IGNORECASE | re.ASCII
 )
 _ISO_DURATION = re.compile(r"P(?=.)(\d+Y)?(\d+M)?(\d+W)?(\d+D)?(T(?=.)(\d+H)?(\d+M)?(\d+S)?)?\Z")
+_DAYS = re.compile(r"\s*(\d{1,9})\s*(d|days?)\s*\Z", re.IGNORECASE | re.ASCII)
 _SCORE = re.compile(r"[-+]?(INFINITY|\d{1,18})\Z")
 
 SHORT_LIST = 12  # with a good guess at hand, nobody wants to read more than so many alternatives
@@ -24,6 +25,16 @@ def duration_ms(text: str) -> int:
         number = "whole number" if re.search(r"[.,]\d", text) else "number"
         raise ValueError(f"'{text}' is not a duration: write a {number} and a unit, as in 500ms, 10s, 2min, 1h")
     return durations.parse_ms(text)
+
+
+def parse_duration_s(text: str) -> float:
+    """Return the seconds of a duration in a flag or an annotation. Raises ValueError.
+
+    It takes all that a cluster file takes, and also days ("7d"), which Pacemaker's options cannot have.
+    """
+    if days := _DAYS.match(text):
+        return int(days[1]) * 86400.0
+    return duration_ms(text) / 1000
 
 
 def _time_out(text: str) -> int:

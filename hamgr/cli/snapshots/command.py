@@ -30,8 +30,8 @@ from hamgr.keep_data.snapshots.schedule import (
     ANNOTATION_KEEP,
     DEFAULT_KEEP,
     MOST_KEPT,
-    parse_interval,
     read_schedule,
+    spell_interval,
 )
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import annotations_of, labels_of, name_of
@@ -52,12 +52,12 @@ class SnapshotGroup(click.Group):
 
 
 def _check_interval(_ctx: click.Context, _option: click.Parameter, value: str) -> str:
-    if value and value != _OFF:
-        try:
-            parse_interval(value)
-        except ValueError as error:
-            raise click.BadParameter(f"{error}. `off` ends the schedule") from None
-    return value.strip()
+    if value in ("", _OFF):
+        return value
+    try:
+        return spell_interval(value)
+    except ValueError as error:
+        raise click.BadParameter(f"{error}. `off` ends the schedule") from None
 
 
 @click.group(cls=SnapshotGroup)

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from hamgr.api.spans import span
+from hamgr.clusterfile.options import parse_duration_s
 from hamgr.keep_data.snapshots.snapshot import SCHEDULED, Snapshot, SnapshotError, sort_newest_first
 from hamgr.kube.objects import annotations_of, is_terminating, namespace_of
 
@@ -15,7 +16,8 @@ ANNOTATION_ENDED = "hamgr.io/snapshots-ended"
 """When `--every off` last ran."""
 
 DEFAULT_KEEP, MOST_KEPT = 7, 250
-_UNITS_S = {"m": 60, "min": 60, "h": 3600, "d": 86400}
+_INTERVAL_IN_0_9 = re.compile(r"[0-9]{1,9} ?(m|min|h|d)")
+_SHORTEST_INTERVAL_S = 60
 _LONGEST_INTERVAL_S = 365 * 86400
 _MOST_UNREADY = 3
 _SHORTEST_GRACE_S, _LONGEST_GRACE_S = 600.0, 6 * 3600.0  # a cloud takes hours for a large disk's first snapshot
@@ -35,11 +37,27 @@ class Schedule:
 
 def parse_interval(text: str) -> int:
     """Return the seconds. Raises ValueError."""
-    found = re.fullmatch(r"([0-9]{1,9}) ?(m|min|h|d)", text.strip())
-    seconds = int(found[1]) * _UNITS_S[found[2]] if found else 0
-    if not 0 < seconds <= _LONGEST_INTERVAL_S:
-        raise ValueError(f"{text[:40]!r} is no interval from 1m to 365d, such as 30m, 24h or 7d")
-    return seconds
+    refusal = f"{text[:40]!r} is no interval from 1m to 365d, such as 30m, 24h or 7d"
+    if text.strip().isdigit():  # whoever writes 90 may mean minutes or days
+        raise ValueError(refusal)
+    try:
+        seconds = parse_duration_s(text.strip())
+    except ValueError:
+        raise ValueError(refusal) from None
+    if not _SHORTEST_INTERVAL_S <= seconds <= _LONGEST_INTERVAL_S:
+        raise ValueError(refusal)
+    return int(seconds)
+
+
+def spell_interval(text: str) -> str:
+    """Return an interval as it is stored. Raises ValueError.
+
+    Version 0.9 reads only a few units, and no seconds. So any other spelling is rounded down to whole minutes.
+    """
+    minutes = parse_interval(text) // 60
+    if _INTERVAL_IN_0_9.fullmatch(text.strip()):
+        return text.strip()
+    return f"{minutes}m" if minutes % 60 else f"{minutes // 60}h"
 
 
 def read_schedule(annotations: Mapping[str, str], snapshots: Sequence[Snapshot] = ()) -> Schedule:

@@ -13,6 +13,9 @@ from hamgr.kube.quota import fits_quota
         ("pods=1", "pods=2", "pods=0", 2, False),
         ("cpu=500m,memory=512Mi", "cpu=1,memory=1Gi", "cpu=1,memory=600M", 2, True),
         ("memory=8Gi", "memory=1Gi", "memory=4Gi", 2, False),
+        ("cpu=500u", "cpu=1m", "cpu=2m", 0, True),
+        ("memory=1E3", "memory=0", "memory=2k", 0, True),
+        ("memory=lots", "memory=0", "memory=2k", 0, False),
     ],
 )
 def test_quota(requested, used, limited, own, fits):
