@@ -701,7 +701,7 @@ class Executor:
                 queue_ms=round((run.started_at - run.queued_at) * 1000),
                 attributes={
                     name: READ.masked(value) if value and name.startswith(PREFIXES) else value
-                    for name, value in add_reads_code(op.resource, result.attributes).items()
+                    for name, value in add_reads_code(op.name, result.attributes).items()
                 },
                 waiting=result.waiting,
                 acted=result.acted,
