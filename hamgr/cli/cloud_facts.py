@@ -91,8 +91,7 @@ def collect_cloud_facts(kube: Kube, status: StatusDoc, incidents: Sequence[Incid
 
     events, pods = read(EVENT), read(POD)
     claims = {(each.id.partition("/")[0], claim) for each in status.protected for claim in each.claims}
-    named = {(each.id.partition("/")[0], pod) for each in status.protected for pod in each.pods}
-    own = [pod for pod in pods if _identify(pod) in named or labels_of(pod).get(LABEL_CLUSTER) == status.cluster]
+    own = _select_own_pods(pods, status)
     claims |= {(namespace_of(pod), claim) for pod in own for claim in claims_of(pod)}
     facts.objects[PVC] = [claim for claim in read(PVC) if _identify(claim) in claims]
     volumes = {claim["spec"].get("volumeName") for claim in facts.objects[PVC]}
@@ -142,6 +141,12 @@ def _keep(value: Any, paths: list[list[str]]) -> Any:
         return list(filter(None, (_keep(each, paths) for each in value)))
     below: Mapping[str, Any] = value or {}
     return {key: _keep(each, rest) for key, each in below.items() if (rest := [p[1:] for p in paths if p[0] == key])}
+
+
+def _select_own_pods(pods: Iterable[Obj], status: StatusDoc) -> list[Obj]:
+    """Return the pods of protected workloads, and those that hamgr runs."""
+    protected = {(each.id.partition("/")[0], pod) for each in status.protected for pod in each.pods}
+    return [pod for pod in pods if _identify(pod) in protected or labels_of(pod).get(LABEL_CLUSTER) == status.cluster]
 
 
 def _select_driver_pods(pods: list[Obj], incident_nodes: Collection[str], attachments: list[Obj]) -> list[Obj]:

@@ -137,13 +137,7 @@ def drill(
             store.refuse_change()
         status = published(store)
         is_short = wants_short_form(status, full=full)
-        deed = _DEEDS[fault]
-        if fault in ("pod", "container") and (parts := find_parts(store, what)):
-            what = parts.server
-        elif fault in ("pod", "container") and (workload := find_workload(store, what)):
-            what, deed = workload.id, "Fail over {} now, as after a crash"
-        elif what:
-            (require_node if fault == "node" else require_resource)(store, what)
+        what, deed = _resolve_target(store, fault, what)
         confirm(f"{deed.format(name_typed(what))}? Clients will notice.", yes)
         client = _Client(store, until)
         client.wait_for_service()
@@ -268,3 +262,17 @@ def _put_on_record(store: Store, text: str, whole: bool) -> None:
         ask_through(store, EndDrill(text, whole))
     except (StoreError, CommandError) as error:
         click.echo(f"the result could not be recorded in `hamgr events`: {error}", err=True)
+
+
+def _resolve_target(store: Store, fault: str, typed: str) -> tuple[str, str]:
+    """Return the leader's name for what the user has typed, and the template of the question. Raises CommandError."""
+    if fault in ("pod", "container"):
+        if parts := find_parts(store, typed):
+            return parts.server, _DEEDS[fault]
+        if workload := find_workload(store, typed):
+            return workload.id, "Fail over {} now, as after a crash"
+    if typed and fault == "node":
+        require_node(store, typed)
+    elif typed:
+        require_resource(store, typed)
+    return typed, _DEEDS[fault]

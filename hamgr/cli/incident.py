@@ -1,10 +1,11 @@
 """`hamgr incident`: what happened, why, for how long, what became of the data, what to do next."""
 
 import time
+from collections.abc import Iterable
 
 import click
 
-from hamgr.api.downtimes import add_older_outages, read_pages, sum_downtimes
+from hamgr.api.downtimes import Total, add_older_outages, read_pages, sum_downtimes
 from hamgr.api.exits import Exit
 from hamgr.api.incident import Incident, seconds
 from hamgr.api.published import DOWNTIMES
@@ -68,15 +69,12 @@ def incident(
         store.close()
     is_short = wants_short_form(doc, full=full)
     if id is None:
-        with_older = add_older_outages(found, pages)
-        found = tuple(one for one in with_older if is_in_given_namespace(*(each.resource for each in one.outages)))
+        found = _keep_given_namespace(add_older_outages(found, pages))
     if since is not None:
         chosen = [one for one in found if seconds(one.ended) >= since or not one.over]
         totals = sum_downtimes(chosen, since, time.time(), pages)
         if output == TEXT:
-            tables = [] if only_totals else [render_list(chosen, is_short=is_short)]
-            tables += [render_totals(totals, is_short=is_short)] if totals else []
-            click.echo("\n\n".join(tables) or "no downtime is recorded in this period")
+            click.echo(_render_period(chosen, totals, only_totals=only_totals, is_short=is_short))
         elif only_totals:
             click.echo(as_document([each.to_value() for each in totals], output))
         for gap in describe_gaps(since, pages, logged_since, doc):
@@ -94,6 +92,19 @@ def incident(
         plain = [{**one.to_value(), "next": what_next(one, doc)} for one in chosen]
         click.echo(as_document(plain if since is not None else plain[0], output))
     return Exit.OK
+
+
+def _render_period(chosen: list[Incident], totals: list[Total], *, only_totals: bool, is_short: bool) -> str:
+    tables = []
+    if not only_totals:
+        tables.append(render_list(chosen, is_short=is_short))
+    if totals:
+        tables.append(render_totals(totals, is_short=is_short))
+    return "\n\n".join(tables) or "no downtime is recorded in this period"
+
+
+def _keep_given_namespace(found: Iterable[Incident]) -> tuple[Incident, ...]:
+    return tuple(one for one in found if is_in_given_namespace(*(each.resource for each in one.outages)))
 
 
 def _read_status(store: Store) -> StatusDoc:

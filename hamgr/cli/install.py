@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -139,15 +139,7 @@ def install(
             raise CommandError("the installed release has changed since it was shown: repeat the command")
     if text != on_disk:
         _write(path, text)
-    has_succeeded = False
-    try:
-        has_succeeded = release.apply(timeout)
-    finally:
-        if installed is not None and not has_succeeded:
-            click.echo(fitted(_UNCHANGED if _has_stopped_at_check(where, rendered.objects) else _UNFINISHED), err=True)
-    if not has_succeeded:
-        causes = "".join(f"{each.text}.\n" for each in find_pod_problems(where))
-        raise CommandError(f"Helm has failed.\n{causes}Correct {path} or --image, and repeat the command")
+    _run_helm(release, where, rendered.objects, path, timeout, is_upgrade=installed is not None)
     return Exit.OK
 
 
@@ -211,3 +203,18 @@ def _write(path: Path, text: str) -> None:
             file.write(text)
     except OSError as error:
         raise CommandError(f"cannot write {path}: {error.strerror}", Exit.NO_INPUT) from None
+
+
+def _run_helm(
+    release: Release, where: Target, objects: Sequence[Obj], path: Path, timeout_s: float, *, is_upgrade: bool
+) -> None:
+    """Raises CommandError if Helm fails. After a failed or interrupted upgrade, say what has become of the release."""
+    has_succeeded = False
+    try:
+        has_succeeded = release.apply(timeout_s)
+    finally:
+        if is_upgrade and not has_succeeded:
+            click.echo(fitted(_UNCHANGED if _has_stopped_at_check(where, objects) else _UNFINISHED), err=True)
+    if not has_succeeded:
+        causes = "".join(f"{each.text}.\n" for each in find_pod_problems(where))
+        raise CommandError(f"Helm has failed.\n{causes}Correct {path} or --image, and repeat the command")

@@ -22,10 +22,27 @@ def given_namespace() -> str:
     return str(ctx.meta.get(_NAMESPACE, "")) if ctx else ""
 
 
+def _map_options(commands: list[click.Command]) -> dict[str, click.Option]:
+    """Return the options of these commands by each of their names."""
+    options: dict[str, click.Option] = {}
+    for command in commands:
+        for parameter in command.params:
+            if isinstance(parameter, click.Option):
+                options |= dict.fromkeys(parameter.opts, parameter)
+    return options
+
+
+def _translate_dry_run(ctx: click.Context, value: str) -> list[str]:
+    """Return the words for kubectl's `--dry-run=VALUE`. Raises UsageError."""
+    if value not in _DRY_RUNS:
+        raise click.UsageError(f"--dry-run={value} is not understood: write --dry-run, or --dry-run=client", ctx)
+    return ["--dry-run"] if _DRY_RUNS[value] else []
+
+
 def translate_words(ctx: click.Context, verb: str, command: click.Command, words: list[str]) -> list[str]:
     """Return a command's arguments as it declares them, and keep -n for `given_namespace`. Raises UsageError."""
     commands = [command, *(command.commands.values() if isinstance(command, click.Group) else ())]
-    options = {name: p for each in commands for p in each.params if isinstance(p, click.Option) for name in p.opts}
+    options = _map_options(commands)
     translated: list[str] = []
     places: list[int] = []  # of the positional arguments
     left = list(words)
@@ -44,9 +61,7 @@ def translate_words(ctx: click.Context, verb: str, command: click.Command, words
             else:
                 ctx.meta[_NAMESPACE] = value
         elif name == "--dry-run" and equals and name in options:
-            if value not in _DRY_RUNS:
-                raise click.UsageError(f"{word} is not understood: write --dry-run, or --dry-run=client", ctx)
-            translated += [name] if _DRY_RUNS[value] else []
+            translated += _translate_dry_run(ctx, value)
         elif word in options and not options[word].is_flag:
             translated += [word, *left[:1]]
             del left[:1]

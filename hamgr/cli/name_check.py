@@ -55,15 +55,18 @@ def find_workload(store: Store, name: str) -> WorkloadStatus | None:
     if len(found) > 1:
         raise CommandError(f"{name} is ambiguous: write {' or '.join(each.id for each in found)}", Exit.USAGE)
     if not found and "/" in name:
-        about = (each for each in status.found if f"/{each.resource}".endswith(f"/{name}"))
-        if ended := next((each.text for each in about if look_up(each.code).ends_protection), ""):
-            raise CommandError(ended, Exit.NO_OBJECT)
-        if status.has_only_workloads and not status.protected:
-            text = f"there is no protected workload yet. To protect this one: hamgr protect {name}"
-            raise CommandError(text, Exit.NO_OBJECT)
-        known = [*(each.id for each in status.protected), *(each.id for each in status.adopted)]
-        raise CommandError(unknown("workload" if status.adopted else "protected workload", name, known), Exit.NO_OBJECT)
+        raise CommandError(_explain_missing_workload(status, name), Exit.NO_OBJECT)
     return found[0] if found else None
+
+
+def _explain_missing_workload(status: StatusDoc, name: str) -> str:
+    for finding in status.found:
+        if f"/{finding.resource}".endswith(f"/{name}") and look_up(finding.code).ends_protection:
+            return finding.text
+    if status.has_only_workloads and not status.protected:
+        return f"there is no protected workload yet. To protect this one: hamgr protect {name}"
+    known = [each.id for each in status.protected] + [each.id for each in status.adopted]
+    return unknown("workload" if status.adopted else "protected workload", name, known)
 
 
 def qualify_reported(store: Store, name: str) -> str:

@@ -1,6 +1,6 @@
 """`hamgr purge`: removes what `helm uninstall` leaves in the cluster."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import click
 
@@ -99,14 +99,7 @@ def purge(ctx: click.Context, /, *, only_policies: bool, yes: bool, dry_run: boo
             )
         if names and not dry_run:
             confirm("Remove these? Nothing restarts.", yes)
-            for leftover in found:
-                leftover.remove(kube)
-            for node in nodes:
-                unfence_by_order(kube, node)
-            if policies and (late := _explain_kept_policies(kube)):  # a claim was marked while the question waited
-                raise CommandError(late)
-            for policy in policies:
-                policy.remove(kube)
+            _remove_leftovers(kube, found, nodes, policies)
         homes = [] if only_policies else leftovers.list_record_namespaces(kube)
     if output != TEXT:
         click.echo(as_document({"leftovers": names, "removed": not dry_run, "records-in": homes}, output))
@@ -120,3 +113,17 @@ def purge(ctx: click.Context, /, *, only_policies: bool, yes: bool, dry_run: boo
     if refusal:
         raise CommandError(refusal)
     return Exit.OK
+
+
+def _remove_leftovers(
+    kube: Kube, found: Sequence[Leftover], nodes: Sequence[str], policies: Sequence[Leftover]
+) -> None:
+    """nodes: those that have hamgr's taints. Raises CommandError."""
+    for leftover in found:
+        leftover.remove(kube)
+    for node in nodes:
+        unfence_by_order(kube, node)
+    if policies and (refusal := _explain_kept_policies(kube)):  # a claim was marked while the question waited
+        raise CommandError(refusal)
+    for policy in policies:
+        policy.remove(kube)

@@ -202,12 +202,10 @@ def release(
             release_namespace(deleted, leader, yes=yes, dry_run=dry_run, timeout_s=timeout)
             if scope:
                 return Exit.OK
-        if everything and store is None:
-            workloads = list(find_lent_workloads(kube, namespace, cluster))
+        if everything:
+            workloads = _list_all_workloads(store, kube, namespace, cluster)
         else:
-            named = [(scope, workload)]
-            sources = _list_lenders(store, kube, namespace) if everything and store else named
-            workloads = [_read_workload(store, kube, *source) for source in sources]
+            workloads = [_read_workload(store, kube, scope, workload)]
         if namespace and not workloads:
             raise AdoptionError(f"namespace {namespace} has no workload to release, or does not exist")
         handovers = [Handover(kube, one, click.echo, timeout) for one in workloads]
@@ -219,15 +217,35 @@ def release(
                 planned.check()
             rehearse_phases(planned.list_phases(), handover, leader, only_prints=dry_run)
             if dry_run:
-                click.echo("".join(f"# {line}\n" for line in _warn_of_deletion(handover)), nl=False)
-            click.echo(render_steps(planned.list_phases()) if dry_run else _describe(planned, handover))
+                _print_deletion_warnings(handover)
+                click.echo(render_steps(planned.list_phases()))
+            else:
+                click.echo(_describe(planned, handover))
         if dry_run:
             return Exit.OK
-        if handovers:
-            verb = "Restart" if all(one.exists for one in workloads) else "Stop or restart"
-            confirm(f"{verb} {some_of(list(map(str, workloads)))} without hamgr's protection?", yes)
+        _confirm_release(workloads, yes=yes)
         for handover in handovers:
             _run(store, handover)
         if everything and (store is None or namespace):
             _require_nothing_left(kube, namespace, cluster)
     return Exit.OK
+
+
+def _print_deletion_warnings(handover: Handover) -> None:
+    """Print them as comments above the steps."""
+    for line in _warn_of_deletion(handover):
+        click.echo(f"# {line}")
+
+
+def _confirm_release(workloads: list[Workload], *, yes: bool) -> None:
+    if not workloads:
+        return
+    verb = "Restart" if all(one.exists for one in workloads) else "Stop or restart"
+    confirm(f"{verb} {some_of(list(map(str, workloads)))} without hamgr's protection?", yes)
+
+
+def _list_all_workloads(store: Store | None, kube: Kube, namespace: str, cluster: str) -> list[Workload]:
+    """Return the workloads that --all releases."""
+    if store is None:
+        return list(find_lent_workloads(kube, namespace, cluster))
+    return [_read_workload(store, kube, *source) for source in _list_lenders(store, kube, namespace)]

@@ -103,7 +103,7 @@ def why(ctx: click.Context, resource: str, node: str, output: str, *, full: bool
     if output != TEXT:
         document = {"why": render.plain(found), "waiting": list(map(asdict, waits)), "would-change": remedies}
         document["storage"] = [asdict(times) for times in sorted(disks, key=str)]
-        document["zones"] = next((each for name, each in judge_zone_losses(status).items() if name in names), {})
+        document["zones"] = _find_zone_verdicts(status, names)
         document["findings"] = list(map(asdict, findings))
         click.echo(as_document(document | {"verdict": verdict and verdict.to_value()}, output))
         return Exit.OK
@@ -118,9 +118,8 @@ def why(ctx: click.Context, resource: str, node: str, output: str, *, full: bool
         findings = [each for each in findings if each not in verdict.reasons]
     for text in describe_slow_storage(live.cluster_file.fencing, disks):
         click.echo(fitted(f"\nStorage: {text}"))
-    for title, lines in (("Waiting:", waits), ("Status reports:", [finding.text for finding in findings])):
-        if lines:
-            click.echo(fitted("\n".join(["", title, *(f"  * {line}" for line in lines)])))
+    _print_section("Waiting:", waits)
+    _print_section("Status reports:", [finding.text for finding in findings])
     return Exit.OK
 
 
@@ -290,3 +289,15 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
             name = name_typed(resource)
             click.echo(f"{name} runs nowhere: hamgr why {name}", err=True)
     return Exit.OK if there else Exit.NO_OBJECT
+
+
+def _find_zone_verdicts(status: StatusDoc, names: set[str]) -> object:
+    for name, verdicts in judge_zone_losses(status).items():
+        if name in names:
+            return verdicts
+    return {}
+
+
+def _print_section(title: str, items: Sequence[object]) -> None:
+    if items:
+        click.echo(fitted("\n".join(["", title, *(f"  * {item}" for item in items)])))

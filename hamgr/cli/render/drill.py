@@ -29,30 +29,36 @@ def outages(samples: Sequence[Sample], struck_at: float) -> tuple[Away, ...]:
     """Each application's. struck_at: seconds since the epoch; what was found before tells the usual pace."""
     found = []
     for resource in dict.fromkeys(sample.resource for sample in samples):
-        mine = sorted((sample for sample in samples if sample.resource == resource), key=lambda sample: sample.at)
-        good = [sample for sample in mine if sample.serves]
-        behind = [sample for sample in good if sample.at >= struck_at]
-        bad = [sample.at for sample in mine if not sample.serves]
-        usual = median([then.at - first.at for first, then in pairwise(good)] or [0.0])
-        gaps = [(first, then) for first, then in pairwise(good) if then.at >= struck_at]
-        missed = [any(first.at < at < then.at for at in bad) or first.node != then.node for first, then in gaps]
-        away = [then.at - first.at - usual for (first, then), is_missed in zip(gaps, missed, strict=True) if is_missed]
-        unseen = [
-            then.at - first.at - usual for (first, then), is_missed in zip(gaps, missed, strict=True) if not is_missed
-        ]
-        earlier = [sample for sample in good if sample.at < struck_at]
-        found.append(
-            Away(
-                resource,
-                round(max(away, default=0.0), 2) if behind else None,
-                round(max(unseen, default=0.0), 2),
-                len(mine),
-                sum(not sample.serves for sample in mine),
-                earlier[-1].node if earlier else "",
-                behind[-1].node if behind else "",
-            )
-        )
+        own = sorted((sample for sample in samples if sample.resource == resource), key=lambda sample: sample.at)
+        found.append(_measure_outage(resource, own, struck_at))
     return tuple(found)
+
+
+def _measure_outage(resource: str, samples: Sequence[Sample], struck_at: float) -> Away:
+    """samples: those of this resource, oldest first."""
+    good = [sample for sample in samples if sample.serves]
+    failed_at = [sample.at for sample in samples if not sample.serves]
+    usual_s = median([then.at - first.at for first, then in pairwise(good)] or [0.0])
+    away, unseen = [], []
+    for first, then in pairwise(good):
+        if then.at < struck_at:
+            continue
+        gap_s = then.at - first.at - usual_s
+        if first.node != then.node or any(first.at < at < then.at for at in failed_at):
+            away.append(gap_s)
+        else:
+            unseen.append(gap_s)
+    earlier = [sample for sample in good if sample.at < struck_at]
+    later = [sample for sample in good if sample.at >= struck_at]
+    return Away(
+        resource,
+        round(max(away, default=0.0), 2) if later else None,
+        round(max(unseen, default=0.0), 2),
+        len(samples),
+        len(failed_at),
+        earlier[-1].node if earlier else "",
+        later[-1].node if later else "",
+    )
 
 
 def render_drill(fault: str, hit: str, away: Sequence[Away], whole_s: float | None) -> str:

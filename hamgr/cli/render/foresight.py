@@ -1,6 +1,6 @@
 """What would happen, in a few lines: whole resources, not their parts, and for how long they would be away. Pure."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from hamgr.api.spans import span
 from hamgr.resources.planner.preview import Foresight
@@ -38,7 +38,7 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
     for node in seen.fenced:
         yield f"  {node} is fenced"
     wholes = [one for one in seen.told if "whole" in one]
-    again = {(one["whole"], one.get("dest")) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}
+    again = _find_restarted(wholes)
     promoted_on = {one.get("dest") for one in wholes if one["action"] == "promote"}
     for one in wholes:
         name, instance = str(one["whole"]), f" (instance {one['instance']})" if "instance" in one else ""
@@ -62,3 +62,8 @@ def _about(took_ms: int) -> str:
     """A span that is only a guess: whole seconds, below two of them tenths."""
     seconds = took_ms / 1000
     return span(round(seconds, 1) if seconds < 2 else round(seconds))
+
+
+def _find_restarted(wholes: Sequence[Mapping[str, object]]) -> set[tuple[object, object]]:
+    """Return each resource that is started again as a whole, with its node."""
+    return {(one["whole"], one.get("dest")) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}

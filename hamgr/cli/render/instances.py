@@ -37,7 +37,7 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
             failover = _describe_failover(verdict, leaf, there, lost=lost, needs_disk=needs_disk)
             yield {
                 "instance": leaf.id,
-                "role": "UNCLEAN" if lost else "FAILED" if leaf.failed else leaf.pending or leaf.role,
+                "role": _describe_role(leaf, lost=lost),
                 "node": ", ".join(leaf.nodes),
                 "address": ", ".join(own) if leaf.nodes else "",
                 "lag": lag if has_lag else "",
@@ -70,3 +70,11 @@ def _describe_failover(
     if verdict.answer == YES and there.get(f"{ALONE}{leaf.id}"):
         return "yes, by moving its disk" if needs_disk else "yes, after a replica's backlog"
     return str(verdict)
+
+
+def _describe_role(leaf: ResourceStatus, *, lost: bool) -> str:
+    if lost:
+        return "UNCLEAN"
+    if leaf.failed:
+        return "FAILED"
+    return leaf.pending or leaf.role

@@ -90,10 +90,18 @@ def render_status(
         ("Self-Fencing:", _self_fencing(doc.nodes)),
         ("Notices:", () if brief else (each.text for each in notices)),
     ]
-    blocks = [(title, [_laid_out(line) for line in lines]) for title, lines in sections]
-    text = "\n\n".join("\n".join([title, *lines]) for title, lines in blocks if lines)
+    text = _join_sections(sections)
     text = f"{tabulate(doc, zone, width)}\n\n{text}" if doc.has_only_workloads else text
     return f"{_headline(doc, led, zone)}\n{text}" if brief else text
+
+
+def _join_sections(sections: Iterable[tuple[str, Iterable[str | Line]]]) -> str:
+    """Return each section that has lines, under its title."""
+    blocks = []
+    for title, lines in sections:
+        if laid_out := [_laid_out(line) for line in lines]:
+            blocks.append("\n".join([title, *laid_out]))
+    return "\n\n".join(blocks)
 
 
 def _headline(doc: StatusDoc, led: bool, zone: tzinfo | None) -> str:

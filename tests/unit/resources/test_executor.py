@@ -17,6 +17,7 @@ from hamgr.resources.executor.agent import ActionContext, ActionResult, ActionTi
 from hamgr.resources.executor.executor import Executor, ExecutorDeps
 from hamgr.resources.executor.metadata import Action, Metadata, Parameter
 from hamgr.resources.executor.operations import Op, OpResult
+from hamgr.resources.executor.reads import WAITS_FOR_ROUTING
 from hamgr.resources.executor.registry import Registry
 
 Behavior = Callable[[ActionContext], ActionResult]
@@ -124,6 +125,12 @@ def test_an_agent_may_give_its_exit_code_as_a_plain_number(bench: Bench) -> None
     result = bench.result()
     assert (result.rc, result.exec_status) == (Ocf.ERR_GENERIC, ExecStatus.ERROR)
     assert "700 is not a valid Ocf" in result.reason
+
+
+def test_a_result_has_the_code_beside_a_demoted_instances_reason(bench: Bench) -> None:
+    bench.agent.behaviors["start"] = lambda ctx: ActionResult(Ocf.OK, "", {f"reads-{ctx.instance}": WAITS_FOR_ROUTING})
+    bench.executor.run(op("start", instance="db:1"))
+    assert bench.result().attributes == {"reads-db:1": WAITS_FOR_ROUTING, "no-reads-code-db:1": "waits-for-routing"}
 
 
 def test_a_result_carries_what_history_needs(bench: Bench) -> None:
