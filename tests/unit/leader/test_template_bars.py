@@ -165,7 +165,7 @@ def test_rolling_restart_ends_at_the_first_failure_and_can_be_repeated():
 
 
 def list_explanations(rollout):
-    return [text for code, text in rollout.world.recorder.told if code == RESTART_EXPLAINED]
+    return [text for code, text in rollout.world.told if code == RESTART_EXPLAINED]
 
 
 def test_the_change_of_an_accepted_restart_is_recorded_once():
@@ -173,7 +173,7 @@ def test_the_change_of_an_accepted_restart_is_recorded_once():
     rollout.request(api.Restart("set", change="set image=db:2"))
     (text,) = list_explanations(rollout)
     assert text.endswith("restarts set for this change: set image=db:2")
-    assert [said for _, said in rollout.world.recorder.told if "db:2" in said] == [text]
+    assert [said for _, said in rollout.world.told if "db:2" in said] == [text]
 
 
 def test_the_change_of_a_refused_restart_is_not_recorded():
