@@ -11,9 +11,8 @@ from hamgr.api.status import StatusDoc
 from hamgr.cib import history
 from hamgr.cli.change import Change, check_file
 from hamgr.cli.cluster_file import read_valid
-from hamgr.cli.doctor import DIAGNOSIS_S
 from hamgr.cli.exits import CommandError
-from hamgr.cli.leader_client import ask_through, inform
+from hamgr.cli.leader_client import DIAGNOSIS_S, ask_through, inform
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT
@@ -58,12 +57,12 @@ class StoreLeader:
     def require_own_file(self) -> None:
         require_ours(self.store)
 
-    def write_file(self, before: str, after: str, origin: str) -> None:
+    def write_file(self, before: str, after: str, origin: str, released: tuple[str, str] | None = None) -> None:
         revision = revisions.current(self.store)
         if self.read_text(revision) != before:
             raise _Overtaken
         try:
-            write(self.store, revision, after, origin)
+            write(self.store, revision, after, origin, released)
         except CommandError as error:  # its only one
             raise _Overtaken from error
 
