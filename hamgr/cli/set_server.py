@@ -2,12 +2,12 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import NotUnderstood, Restart, TableUpgrade
+from hamgr.api.requests import Restart, TableUpgrade
 from hamgr.cib.instances import base_of
 from hamgr.cli.connection import Target
 from hamgr.cli.exits import CommandError
@@ -129,8 +129,8 @@ def _roll_out(
     patch.apply(kube)
     workload = Workload(patch.kind, kube.get(patch.kind.path(patch.name, patch.namespace)))
     try:
-        _request_restart(store, order)
-    except CommandError:
+        ask_through(store, order)
+    except CommandError, RequestRefused:
         reverse.apply(kube)
         raise
     click.echo("Restarting the replica, then switching over, then restarting the other server.", err=True)
@@ -144,17 +144,6 @@ def _roll_out(
         raise CommandError(f"the replica did not start with this change, so it was undone: {why}") from None
     if not _is_rolled_out(kube, workload, server):
         raise CommandError(f"not every server of {workload} runs with this change: `hamgr status` says why")
-
-
-def _request_restart(store: Store, order: Restart) -> None:
-    """Raises as `ask_through`. The leader of 0.9 does not know `change`, so it is asked again without that."""
-    try:
-        ask_through(store, order)
-    except RequestRefused as refusal:
-        if refusal.exit_code != NotUnderstood.code:
-            raise
-        ask_through(store, replace(order, change=""))
-        click.echo("The leader runs an earlier release, so `hamgr incident` will not name this change.", err=True)
 
 
 def _list_pods(kube: Kube, workload: Workload, server: str) -> list[Obj]:

@@ -8,10 +8,8 @@ import pytest
 from fixtures.releases import LAST_RELEASE, unpack_release
 
 from hamgr.api.requests import VERSION, NotUnderstood, Restart, read_request
-from hamgr.cli import set_server
 from hamgr.keep_data.snapshots.schedule import spell_interval
 from hamgr.kube.host import HostView
-from hamgr.store.requests import RequestRefused
 from hamgr.store.revisions import Revision, describe_release
 
 READ_RESTART = """
@@ -57,20 +55,6 @@ def run_released(tmp_path_factory):
 
 def test_its_leader_takes_a_restart_without_a_change(run_released):
     assert run_released(READ_RESTART, Restart("db").to_body()) == 0
-
-
-def test_set_asks_its_leader_again_without_the_change(run_released, monkeypatch, capsys):
-    accepted = []
-
-    def ask_released_leader(_store, order):
-        if code := run_released(READ_RESTART, order.to_body()):
-            raise RequestRefused("unknown field", code)
-        accepted.append(order)
-
-    monkeypatch.setattr(set_server, "ask_through", ask_released_leader)
-    set_server._request_restart(None, Restart("db", change="set image=db:2"))
-    assert accepted == [Restart("db")]
-    assert "will not name this change" in capsys.readouterr().err
 
 
 def test_its_set_goes_on_to_the_restart_when_the_explanation_is_refused(run_released):
