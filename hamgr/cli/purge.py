@@ -20,10 +20,11 @@ from hamgr.kube.leftovers import Leftover
 from hamgr.kube.objects import name_of, namespace_of
 from hamgr.kube.takers import ANNOTATION_SHARED
 from hamgr.kube.workloads import LABEL_PROTECT
+from hamgr.protect.workloads.data_safety import ANNOTATION_ACCEPT_LOSS
 from hamgr.protect.workloads.workload import ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED
 
 _STAMPS = (objects.ANNOTATION_LEADER, objects.ANNOTATION_RETRIED, objects.ANNOTATION_MOVED, objects.ANNOTATION_FENCE)
-_OF_WORKLOADS = (ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, ANNOTATION_SHARED)
+_OF_WORKLOADS = (ANNOTATION_ACCEPT_LOSS, ANNOTATION_REPLICAS, ANNOTATION_UNPROTECTED, ANNOTATION_SHARED)
 
 
 def _require_uninstalled(kube: Kube, install: Install | None) -> None:

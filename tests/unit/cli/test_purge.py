@@ -101,6 +101,13 @@ def test_it_deletes_the_roles_of_a_rendered_chart_only_once_its_namespace_is_gon
     ]
 
 
+def test_an_accepted_loss_does_not_outlive_the_install(cluster, purge):
+    cluster.add(DEPLOYMENT, "cache", annotations={"hamgr.io/accept-loss": "true"})
+    assert purge("--yes")[0] == 0
+    bodies = {path.rpartition("/")[2]: body for method, path, body, _ in cluster.requests if method == "PATCH"}
+    assert bodies["cache"]["metadata"]["annotations"] == {"hamgr.io/accept-loss": None}
+
+
 def test_it_changes_nothing_in_a_dry_run_or_without_an_answer(cluster, purge):
     assert "label hamgr.io/protect of Deployment shop/db" in purge("--dry-run")[1]
     assert (purge()[0], cluster.list_changes()) == (64, [])
