@@ -61,22 +61,27 @@ log = structlog.get_logger(__name__)
 
 STATUS = "status"
 _AT_MOST_EVERY_S = 0.3
-_AGAIN_S = 3.0  # without news; a document that takes long to make waits longer, until its refresh at most
-_SHARE = 0.05  # of a processor at most
-_SHARE_IN_TRANSITION = 0.02  # while many databases fail over, the leader has better things to do
+_AGAIN_S = 3.0  # the shortest pause between documents while nothing happens
+# The pause after a document is long enough that the status takes at most these shares of the time.
+_SHARE = 0.05  # of a processor
+_SHARE_IN_TRANSITION = 0.02  # of a processor, while the leader is busy with a transition
 _SHARE_OF_WRITES = 0.15  # of a slow store's time: a fence's records wait behind each status
-_SHARE_WITHOUT_NEWS = 0.002
-_BLINK_S = 1.0  # for which a new leader may not have seen anything yet
+_SHARE_WITHOUT_NEWS = 0.002  # of a processor, while nothing happens
+_BLINK_S = 1.0  # a finding must last this long, because a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
-_DOUBTS = ("etcd-stale", "api-stale", "disk-doomed")  # what holds back an order, too
+_DOUBTS = ("etcd-stale", "api-stale", "disk-doomed")  # these also hold back `hamgr fence` without --anyway
 _NOT_HEARD_OF = "it does not respond. Boot or replace it"
 
 
 @dataclass(frozen=True, slots=True)
 class _Making:
-    """A document on its way. insight: as of its moment, with all standbys as unwarmed, and without accounts; None:
-    nothing was configured. situation: the one of which it will tell all; None: more is to come."""
+    """A status document that another thread is filling in.
+
+    insight: what the leader knew when the document was begun, or None without a configuration. `_finish` adds the
+        accounts, and removes the standbys that are warm.
+    situation: the `Outlook.situation` that the document describes, or None if the outlook was not complete yet.
+    """
 
     filled_in: Future[StatusDoc]
     insight: Insight | None
@@ -144,8 +149,8 @@ class Reporter:
         self._costs_s: list[float] = []  # of CPU, for each step of the last document
         self._news = True
         self._begun = self._ended = self._expedited = 0  # serial numbers of documents
-        self._told: object = None  # the last situation of which all was published
-        self._will_tell: object = None
+        self._told: object = None  # the last situation that a published document has described in full
+        self._will_tell: object = None  # becomes `_told` when the write in progress ends
         self._applied: Mapping[str, Any] = {}
         self.trouble = ""
         self._misused_units = Memo[list[str]]()
@@ -163,7 +168,7 @@ class Reporter:
     def publish(self, *, news: bool) -> None:
         """Write the document if it says something new. Raises Deposed.
 
-        news: whether anything has happened in this round; without, it is looked at again from time to time only.
+        news: whether anything has happened in this round. Without news, a document is made only from time to time.
         """
         if self._checkup is not None and self._checkup.advance():
             news = True
@@ -182,11 +187,13 @@ class Reporter:
         return lambda: self._ended >= number
 
     def lags(self) -> bool:
-        """Whether what is published does not yet tell all of the last change, such as what could not fail over now."""
+        """Return whether the published status lacks an effect of the last change, such as what cannot fail over."""
         return self._cluster.configuration is not None and self._told != self._outlook.situation()
 
     def _write_when_made(self) -> None:
-        if (making := self._making) is None or not making.filled_in.done():
+        """Begin to write a document that has been filled in, and forget it once its write has ended."""
+        making = self._making
+        if making is None or not making.filled_in.done():
             return
         try:
             if self._writing is None:
@@ -194,14 +201,18 @@ class Reporter:
                 self._will_tell = making.situation if self._outlook.is_explained else None
                 self._writing = self._submit(partial(self._timed, partial(self._write, document)))
         finally:  # what fails is tried again with the next news
-            if (writing := self._writing) is None or writing.done():
-                self._making, self._writing, self._ended = None, None, self._begun
+            writing = self._writing  # None if the block above has raised
+            has_ended = writing is None or writing.done()
+            if has_ended:
+                self._making = None
+                self._writing = None
+                self._ended = self._begun
                 self._told = making.situation if writing is None else self._will_tell
-        if writing is not None and self._making is None:
-            writing.result()
+        if has_ended and writing is not None:
+            writing.result()  # raises the write's error, such as Deposed
 
     def _timed[T](self, step: Callable[[], T]) -> T:
-        """A step of making a document, in whatever thread; it costs also when it fails."""
+        """Run one step of making a document, in any thread, and record its CPU time even if it raises."""
         began = time.thread_time()
         try:
             return step()
@@ -211,13 +222,18 @@ class Reporter:
     def _is_due(self) -> bool:
         if self._expedited > self._begun:
             return True
-        since, took_s = self._clock() - self._at, sum(self._costs_s)
+        since = self._clock() - self._at
+        took_s = sum(self._costs_s)
         if self._checkup is not None:  # costly checks keep to a share of their own
             took_s -= self._checkup.cost_s
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
-        if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share, self._store_delay_s() / _SHARE_OF_WRITES):
-            return True
-        return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() and since < REFRESH_S else 0.0)
+        if self._news:
+            pause_s = max(_AT_MOST_EVERY_S, took_s / share, self._store_delay_s() / _SHARE_OF_WRITES)
+            if since >= pause_s:
+                return True
+        if self._is_fresh() and since < REFRESH_S:  # a costly document can wait, since no refresh is due
+            return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS)
+        return since >= _AGAIN_S
 
     def _is_fresh(self) -> bool:
         return self._clock() - self._published_at < self._settings.status_refresh_s
@@ -230,7 +246,7 @@ class Reporter:
             self._leadership.fenced_txn(puts={STATUS: bounded(as_dict(document))})
         except Deposed:
             raise
-        except StoreError as error:  # it gets old, which is seen; leading goes on
+        except StoreError as error:  # readers see that the status is old, and the leader goes on
             log.warning("status_not_published", error=str(error))
             return
         self._published, self._published_at = document, self._at
@@ -241,7 +257,7 @@ class Reporter:
         return "" if self._published is None else self._published.updated_at
 
     def _begin(self) -> _Making:
-        """Note how everything is at this moment, and have the rest made of it elsewhere."""
+        """Capture the leader's present state, and have the status's thread build a document from it."""
         cib = None if self._cluster.configuration is None else self._cluster.cib()
         draft = self._take_draft(cib)
         moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
@@ -352,12 +368,12 @@ class Reporter:
         )
 
     def _is_shown(self, record: FenceRecord) -> bool:
-        """Not a failed one that was cleaned up, once its node is back; the history keeps it."""
+        """Hide a failed fence once it has been cleaned up and its node is back. The history keeps it."""
         is_cleaned = record.outcome is Outcome.FAILED and record.ended_at * 1000 < self._cluster_state.cleaned_at
         return not (is_cleaned and self._cluster_state.membership(record.target.node) in UP)
 
     def _sight(self) -> Iterator[Lasting]:
-        """That nobody could fail over now: what runs serves on, but its leader does not see Kubernetes."""
+        """Yield a finding if the leader cannot reach the API server. Workloads still serve, but none can fail over."""
         doubt = self._fences.doubt()
         if doubt is not None and doubt.code == "api-stale":
             text = (
@@ -396,7 +412,7 @@ class Reporter:
         )
 
     def _fenced(self, node: str) -> tuple[str, str, str]:
-        """Of a node that was fenced and is not back: since when, by which level, and why it is not; else empty."""
+        """Return when the node was fenced, by which level, and why it is not back. All are "" unless it is fenced."""
         if self._cluster_state.membership(node) is not MembershipState.FENCED:
             return "", "", ""
         last = self._fences.last_of(node)
@@ -447,10 +463,8 @@ class Reporter:
         yield from self._held_fencing()
         for text in self._fences.device_troubles():
             yield Finding("fence-device", text)
-        yield from (
-            ()
-            if idle
-            else report_unfenceable_hosts(
+        if not idle:
+            yield from report_unfenceable_hosts(
                 self._cluster,
                 self._cluster_state,
                 self._observations,
@@ -458,7 +472,6 @@ class Reporter:
                 self._tested_devices,
                 self._fences.config,
             )
-        )
         yield from self._fence_cleanup()
         yield from self._fences.starts.report(self._fences.records)
         yield from self._kept_back()
@@ -470,8 +483,9 @@ class Reporter:
             yield from self._executors.list_findings(self._cluster.configured.primitives, pinned)
             yield from (pin.build_finding() for pin in pins)
         yield from self._parts.list_findings()
-        for text in self._transitions.last.warnings if self._transitions.last is not None else ():
-            yield Finding("scheduler", text)
+        if self._transitions.last is not None:
+            for text in self._transitions.last.warnings:
+                yield Finding("scheduler", text)
 
     def _kubelets(self) -> Iterator[Finding]:
         """Kubelets that do not work, of nodes that are there."""
@@ -579,7 +593,7 @@ class Reporter:
 
 
 def _drop_repeats(findings: Sequence[Finding], document: StatusDoc) -> list[Finding]:
-    """Where the scheduler has found no other node for a resource, the forecast only contributes the cause."""
+    """Drop a `no-second-node` finding if its resource also has `no-failover`, and give that one its cause."""
     stranded = {each.resource for each in findings if each.code == "no-failover"}
     tops = {leaf.id: top.id for top in document.resources if top.id in stranded for leaf in top.leaves()}
     repeats = {each for each in findings if each.code == "no-second-node" and each.resource in tops}
