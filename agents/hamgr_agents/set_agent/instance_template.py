@@ -43,16 +43,16 @@ def complete_template(ctx: ActionContext, servers: SetAccess, template: Obj) -> 
         trusts_creators=ctx.flag("trust_function_creators"),
     )
     donors = [format_donor(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]
-    if record.primary is not None and not donors and not (record.anew and record.primary == number):
+    may_start_empty = record.primary is None or (record.anew and record.primary == number)
+    if not donors and not may_start_empty:
         donors = [NOBODY]  # an empty disk must not become an empty database beside one that has data
-    seed = find_reseed_order(ctx, record)
-    if seed and not is_ordered_by_operator(seed) and _has_stray_writes(ctx, template):
-        seed = ""  # it was requested before those writes
+    reseed_order = find_reseed_order(ctx, record)
+    if reseed_order and not is_ordered_by_operator(reseed_order) and _has_stray_writes(ctx, template):
+        reseed_order = ""  # the order is older than those writes, which a copy would erase
     if hostname := ctx.text("hostname"):
         template = template | {"spec": template["spec"] | {"hostname": hostname}}
-    return with_instance(
-        template, Instance(number, find_replacing_failover(ctx, servers, record), seed, donors), server
-    )
+    failover = find_replacing_failover(ctx, servers, record)
+    return with_instance(template, Instance(number, failover, reseed_order, donors), server)
 
 
 def _choose_admin(ctx: ActionContext, servers: SetAccess, template: Obj) -> Account:
@@ -70,8 +70,10 @@ def find_replacing_failover(ctx: ActionContext, servers: SetAccess, record: SetR
     """
     number = ctx.number or 0
     failover = record.replaced.get(number, "")
-    is_another = failover and number in record.disks and not record.has_its_disk(number, servers.identify_own_disk(ctx))
-    return "" if is_another else failover
+    if not failover or number not in record.disks:
+        return failover
+    has_same_disk = record.has_its_disk(number, servers.identify_own_disk(ctx))
+    return failover if has_same_disk else ""
 
 
 def find_reseed_order(ctx: ActionContext, record: SetRecord) -> str:
@@ -79,8 +81,10 @@ def find_reseed_order(ctx: ActionContext, record: SetRecord) -> str:
 
     The order may be old, so it counts only while another instance is the primary and its node is not lost.
     """
+    if record.primary == ctx.number:
+        return ""
     has_other_primary = any(
-        peer.number == record.primary != ctx.number and peer.role == PROMOTED and not peer.lost for peer in ctx.peers
+        peer.number == record.primary and peer.role == PROMOTED and not peer.lost for peer in ctx.peers
     )
     return ctx.meta.get("order_reseed", "") if has_other_primary else ""
 

@@ -22,10 +22,13 @@ _TIE_BREAK = 1
 
 def move_partners_to_a_replica(draft: Draft) -> None:
     """Draw each partner to a replica. The scheduler places the partner first, and may leave no node for a primary."""
-    sets = {clone: name for name, clone in draft.configured.clones.items() if draft.configured.unique[name]}
-    for one in draft.plan.cib.constraints:
-        if isinstance(one, Colocation) and one.score >= INFINITY and one.rsc in sets and one.rsc_role == PROMOTED:
-            _move_partner(draft, one, sets[one.rsc])
+    configured = draft.configured
+    last_members = {clone: member for member, clone in configured.clones.items() if configured.unique[member]}
+    for constraint in draft.plan.cib.constraints:
+        if not isinstance(constraint, Colocation) or constraint.rsc not in last_members:
+            continue
+        if constraint.score >= INFINITY and constraint.rsc_role == PROMOTED:
+            _move_partner(draft, constraint, last_members[constraint.rsc])
 
 
 def _move_partner(draft: Draft, colocation: Colocation, primitive: str) -> None:
@@ -35,26 +38,32 @@ def _move_partner(draft: Draft, colocation: Colocation, primitive: str) -> None:
     peers = draft.list_peers(draft.configured.companions(primitive))
     if partner is None or isinstance(partner, Clone) or _has_primary(plan.transition, peers):
         return
-    targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
-    if not targets:
+    partner_nodes = _find_next_nodes(draft, {part.id for part in tree(partner)})
+    if not partner_nodes:
         return
-    if targets.isdisjoint(_find_next_nodes(draft, {primitive})):  # no instance would run beside the partner
+    instance_nodes = _find_next_nodes(draft, {primitive})
+    if partner_nodes.isdisjoint(instance_nodes):  # no instance would run beside the partner
         _try_replicas(draft, partner.id, peers, _PULL)
         if not _has_primary(plan.transition, peers):
-            _try_cordoned_nodes(draft, colocation.rsc, peers, targets)
+            _try_cordoned_nodes(draft, colocation.rsc, peers, partner_nodes)
     elif _has_complete_replicas(peers):
-        can_follow = _can_follow(plan.transition, draft.get_peers(primitive), targets)
+        # An instance would run beside the partner, but is not promoted yet. Promoting a running replica is faster.
+        # If that instance can take the role later, the partner's own preferences hold, and the pull only breaks a tie.
+        can_follow = _can_follow(plan.transition, draft.get_peers(primitive), partner_nodes)
         _try_replicas(draft, partner.id, peers, _TIE_BREAK if can_follow else _PULL)
 
 
-def _can_follow(transition: Transition, peers: Sequence[Peer], targets: Collection[str]) -> bool:
-    """Return whether an instance is on its way to the partner while another one keeps running.
+def _can_follow(transition: Transition, peers: Sequence[Peer], partner_nodes: Collection[str]) -> bool:
+    """Return whether an instance is on its way to the partner's node while an instance keeps running.
 
-    Then the partner's preferences hold, and only a tie is decided for the faster way: promoting a running replica.
+    An instance is on its way if the transition starts it there, or if it runs there without a promotion score yet.
     """
-    starts = {action.resource for action in transition.actions if action.task == "start" and action.node in targets}
-    arrives = any(peer.instance in starts or (peer.node in targets and peer.score == 0) for peer in peers)
-    return arrives and any(peer.node and not peer.lost and not has_task(transition, "stop", [peer]) for peer in peers)
+    starts = (action for action in transition.actions if action.task == "start")
+    starting = {start.resource for start in starts if start.node in partner_nodes}
+    if not any(peer.instance in starting or (peer.node in partner_nodes and peer.score == 0) for peer in peers):
+        return False
+    running = (peer for peer in peers if peer.node and not peer.lost)
+    return any(not has_task(transition, "stop", [peer]) for peer in running)
 
 
 def _has_complete_replicas(peers: Sequence[Peer]) -> bool:

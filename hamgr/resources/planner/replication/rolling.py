@@ -67,8 +67,8 @@ def choose_turn(
     """Decide which instance of a set restarts next.
 
     The set "relies on" a replica that serves reads or, if its agent does not report that, has a promotion score. Any
-    other replica restarts at once. A replica that the set relies on restarts only while the set relies on all of them,
-    and those that have been restarted are in sync.
+    other replica restarts at once, since the set loses nothing by that. A replica that the set relies on restarts
+    only when the set can rely on every replica, and those that have already been restarted are in sync again.
 
     restarting: the numbers of the instances that need a restart. peers: all instances of the set.
     promotes: the instance that is about to be promoted, or "". That promotion comes first.
@@ -102,14 +102,14 @@ def choose_turn(
 def _wait_for_stop(
     due: frozenset[int], running: Collection[Peer], promoted: Peer | None, ended: Collection[int]
 ) -> Turn:
-    """Keep the instances that the set needs while another one is stopped."""
-    may_succeed = promoted is None or promoted.number in ended  # then a lagging replica is needed too
-    needed = (peer for peer in running if _is_relied_on(peer) or (may_succeed and peer.score > 0))
+    """While an instance stops, defer the restarts of those that the set needs."""
+    needs_successor = promoted is None or promoted.number in ended  # then a lagging replica is needed too
+    needed = (peer for peer in running if _is_relied_on(peer) or (needs_successor and peer.score > 0))
     return Turn(due.intersection(peer.number for peer in needed))
 
 
 def _wait_for_promotion(due: frozenset[int], running: Collection[Peer], promotes: str, *, refused: bool) -> Turn:
-    """Keep the instances that could be promoted, and steer the role to one that needs no restart."""
+    """Defer the restarts of instances that could be promoted, and steer the role to one that needs no restart."""
     able = due.intersection(peer.number for peer in running if peer.score > 0 or _is_relied_on(peer))
     if not able:
         return Turn()
@@ -139,10 +139,10 @@ def _choose_replica(
     # A replica that has just been restarted serves reads before it acknowledges writes. If the next one stopped in
     # that time, writes would wait.
     restarted = (peer for peer in replicas if peer.number not in due)
-    behind |= {peer.number for peer in restarted if not is_in_step(peer.instance, peer.attributes)}
-    behind |= unscored - due
-    if behind:
-        return Turn(due, why=_explain_wait(behind, known, running, names))
+    out_of_step = {peer.number for peer in restarted if not is_in_step(peer.instance, peer.attributes)}
+    awaited = behind | out_of_step | (unscored - due)
+    if awaited:
+        return Turn(due, why=_explain_wait(awaited, known, running, names))
     if first is None:
         return None
     return Turn(due - {first})
@@ -176,12 +176,15 @@ def restart_one_at_a_time(draft: Draft) -> None:
     for name, (turn, _) in turns.items():
         chosen[name] = _check_before_switchover(draft, turn, starts)
     cib, transition = draft.try_directives(_list_directives(draft, chosen))
+
+    # Where the scheduler has found no successor for a primary, choose a turn without a switchover, and schedule again.
     for name, (turn, stopping) in turns.items():
         peers = draft.get_peers(name)
         if chosen[name].leaves and not _hands_over(transition, peers, stopping):
             chosen[name] = _choose_turn_without_successor(turn, plan.cib, peers, draft.names)
             cib, transition = draft.try_directives(_list_directives(draft, chosen))
 
+    # Note what was deferred, while the plan still has the transition with all restarts.
     deferred = {directive.resource for directive in cib.directives if isinstance(directive, DeferRestart)}
     plan.later_restarts = tuple(line for line in plan.transition.summary if line.resource in deferred)
     plan.later_starts = tuple(start for start in starts if start.resource in deferred)
