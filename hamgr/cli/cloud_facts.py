@@ -135,12 +135,19 @@ def _list_readable(kube: Kube, kind: Kind, namespaces: Iterable[str], missing: l
 
 
 def _keep(value: Any, paths: list[list[str]]) -> Any:
-    if [] in paths:
+    """Return only the fields that these paths name, such as ["spec", "nodeName"]. They apply to each item of a list."""
+    if [] in paths:  # a path ends here, so the whole value is wanted
         return value
     if isinstance(value, list):
-        return list(filter(None, (_keep(each, paths) for each in value)))
-    below: Mapping[str, Any] = value or {}
-    return {key: _keep(each, rest) for key, each in below.items() if (rest := [p[1:] for p in paths if p[0] == key])}
+        items = [_keep(item, paths) for item in value]
+        return [item for item in items if item]
+    fields: Mapping[str, Any] = value or {}
+    kept = {}
+    for key, child in fields.items():
+        child_paths = [path[1:] for path in paths if path[0] == key]
+        if child_paths:
+            kept[key] = _keep(child, child_paths)
+    return kept
 
 
 def _select_own_pods(pods: Iterable[Obj], status: StatusDoc) -> list[Obj]:
@@ -165,14 +172,19 @@ def _select_driver_pods(pods: list[Obj], incident_nodes: Collection[str], attach
 
 
 def _select_events(events: Iterable[Obj], facts: CloudFacts, workloads: Iterable[str], since: float) -> Iterator[Obj]:
-    """The pod that died with a node is gone, and is known only by the beginning of its name."""
+    """Yield the Events about nodes, the collected objects, and earlier pods of the same workloads.
+
+    A pod that died with its node is gone, so it is recognized by its namespace and the prefix of its name.
+    """
     known = {(kind.name, *_identify(obj)): obj for kind, objects in facts.objects.items() for obj in objects}
-    families = {(each.partition("/")[0], each.rpartition("/")[2]) for each in workloads}
-    families |= {(namespace_of(pod), name_of(pod).rpartition("-")[0]) for pod in facts.objects[POD]}
+    pod_prefixes = {(each.partition("/")[0], each.rpartition("/")[2]) for each in workloads}
+    pod_prefixes |= {(namespace_of(pod), name_of(pod).rpartition("-")[0]) for pod in facts.objects[POD]}
     for event in events:
         about = event.get("involvedObject") or {}
         kind, namespace, name = (str(about.get(key, "")) for key in ("kind", "namespace", "name"))
-        is_former_pod = kind == POD.name and any((namespace, name.rsplit("-", n)[0]) in families for n in (1, 2))
+        # A StatefulSet's pod has one suffix after the workload's name, and a Deployment's has two.
+        prefixes = {(namespace, name.rsplit("-", suffixes)[0]) for suffixes in (1, 2)}
+        is_former_pod = kind == POD.name and not prefixes.isdisjoint(pod_prefixes)
         if kind != NODE.name and not is_former_pod and (kind, namespace, name) not in known:
             continue
         read = PodEvent.read(event, known.get((kind, namespace, name), {}))
@@ -211,7 +223,7 @@ def _read_logs(kube: Kube, facts: CloudFacts, since: float) -> None:
 
 
 def _list_runs(pod: Obj) -> Iterator[tuple[str, bool]]:
-    """Yield each container, and once more with True if it has restarted."""
+    """Yield (container, is_previous) for each log of the pod. A container that has restarted has a previous log too."""
     restarts = {
         each["name"]: each.get("restartCount") for each in listed_in(pod.get("status", {}), "containerStatuses")
     }

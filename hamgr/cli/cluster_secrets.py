@@ -27,7 +27,10 @@ def parse_documents(kept: Sequence[Revision]) -> list[Mapping[str, Any]]:
 
 
 def _parse_document(text: str) -> Any:
-    """A cluster file as plain values, be it valid or not; None when it is no YAML: then the masks for names do."""
+    """Return a cluster file as plain values, even if it is invalid.
+
+    Return None if it is not YAML. Its secrets are then masked only where the name of their key gives them away.
+    """
     try:
         return load_yaml(text, as_text=True)
     except yaml.YAMLError:
@@ -35,13 +38,18 @@ def _parse_document(text: str) -> Any:
 
 
 def secrets_of(document: Mapping[str, Any]) -> Iterator[str]:
-    """The secrets that a cluster file has in it: by their names, by what agents say of theirs, all parameters of fence
-    devices that may be one, and what follows the host in webhooks' URLs."""
+    """Yield the secrets in a cluster file.
+
+    These are the values of keys that have a secret's name or that an agent declares private, the parameters of fence
+    devices that may be secret, and the path of each webhook's URL.
+    """
     private = private_parameters()
     yield from secrets_in(document, lambda name: name in private or is_secret_name(name))
     fencing = document.get("fencing")
-    for device in (fencing.get("devices") if isinstance(fencing, Mapping) else None) or ():
-        yield from secrets_in(device.get("params") if isinstance(device, Mapping) else None, is_secret)
+    devices = fencing.get("devices") if isinstance(fencing, Mapping) else None
+    for device in devices or ():
+        params = device.get("params") if isinstance(device, Mapping) else None
+        yield from secrets_in(params, is_secret)
     for alert in document.get("alerts") or ():
         webhook = str(alert.get("webhook", "")) if isinstance(alert, Mapping) else ""
         if path := webhook.partition("://")[2].partition("/")[2]:

@@ -72,12 +72,9 @@ def history_(ctx: click.Context, /, output: str) -> int:
     finally:
         store.close()
     if output != TEXT:
-        click.echo(
-            as_document(
-                [{k: v for k, v in asdict(one).items() if k not in ("mod_revision", "released")} for one in found],
-                output,
-            )
-        )
+        hidden = ("mod_revision", "released")
+        documents = [{key: value for key, value in asdict(one).items() if key not in hidden} for one in found]
+        click.echo(as_document(documents, output))
         return Exit.OK
     befores = [None, *found[:-1]]
     rows = [
@@ -109,7 +106,9 @@ def diff(ctx: click.Context, /, other: Path | None, file: Path | None, output: s
         if not file and str(path).isdecimal() and not path.exists():
             change = Change(revision(store, int(str(path))).text, f"revision {path}")
         else:
-            change = Change(Change.of(read_text(path), "").text, name_of(path))  # a stale one may be compared
+            # Drop the mark of the file's base revision, so that a copy of an older revision is not refused.
+            unmarked = Change.of(read_text(path), "").text
+            change = Change(unmarked, name_of(path))
         found = preview(store, change)
         place = owner(store)
     finally:
@@ -229,19 +228,27 @@ def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: 
         text = before.text
         parts = find_parts(store, resource) or Parts(resource, resource, is_set=False)
         for change in changes:
-            name, equals, value = change.partition("=")
-            kind, *rest = name.split(".", 2 if name.startswith("op.") else 1)
-            if not equals or kind not in _KINDS or len(rest) != (2 if kind == "op" else 1):
-                wanted = "image=IMAGE, server.OPTION=VALUE, param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
-                raise click.UsageError(f"'{change}' is not one of {wanted}", ctx)
+            kind, keys, value = _parse_change(ctx, change)
+            owner_id = parts.whole if kind == "meta" else parts.server
             try:
-                text = set_value(text, parts.whole if kind == "meta" else parts.server, [_KINDS[kind], *rest], value)
+                text = set_value(text, owner_id, [_KINDS[kind], *keys], value)
             except NoPlace as error:
                 raise CommandError(f"{change}: {error}; `hamgr config edit` opens the file", Exit.NO_OBJECT) from None
         changed = Change(text, f"the cluster file with {', '.join(changes)}", before.number)
         return put_in_force(store, changed, **how)
     finally:
         store.close()
+
+
+def _parse_change(ctx: click.Context, change: str) -> tuple[str, list[str], str]:
+    """Split `op.monitor.interval=5s` into "op", ["monitor", "interval"] and "5s". Raises UsageError."""
+    name, equals, value = change.partition("=")
+    key_count = 2 if name.startswith("op.") else 1  # the last key may contain dots
+    kind, *keys = name.split(".", key_count)
+    if not equals or kind not in _KINDS or len(keys) != key_count:
+        wanted = "image=IMAGE, server.OPTION=VALUE, param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
+        raise click.UsageError(f"'{change}' is not one of {wanted}", ctx)
+    return kind, keys, value
 
 
 def _in_force(store: Store) -> Revision:

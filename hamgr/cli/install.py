@@ -96,50 +96,57 @@ def install(
     --webhook are written into that file too. To change a value, edit the file and repeat the command.
     """
     require_helm()
-    where, on_disk = target(ctx), _read_if_present(path)
+    where = target(ctx)
+    on_disk = _read_if_present(path)
     with translate_errors():
         where = replace(where, kubernetes=pin_context(where.kubernetes or KubeConfig()))
     with open_as_user(where) as kube:
-        place, before = _find_release(kube, where)
-        installed = None if before is None else before.given
-        text = _suggest_file(kube, where, installed) if on_disk is None else on_disk
+        place, old_release = _find_release(kube, where)
+        old_values = None if old_release is None else old_release.given
+        text = _suggest_file(kube, where, old_values) if on_disk is None else on_disk
         config, server = kube.config, kube.server
-    if on_disk is not None and parse_values(text, path) != installed:
-        require_own_values(parse_values(text, path), path, installed)
-    text = set_image(text, image, path) if image else text
-    text = set_webhook(text, webhook, path) if webhook else text
+    is_upgrade = old_values is not None
+    if on_disk is not None and parse_values(on_disk, path) != old_values:
+        require_own_values(parse_values(on_disk, path), path, old_values)
+    if image:
+        text = set_image(text, image, path)
+    if webhook:
+        text = set_webhook(text, webhook, path)
     values = parse_values(text, path)
     if not read_image(values).get("repository"):
         raise click.UsageError(f"--image is needed, because {path} names no image", ctx)
     if on_disk is None and not dry_run:
         _write(path, text)
         on_disk = text
-        click.echo(f"Wrote {path} with the {'doctor' if installed is None else 'installed release'}'s values.")
+        source = "installed release" if is_upgrade else "doctor"
+        click.echo(f"Wrote {path} with the {source}'s values.")
 
     release = Release(config, place, text)
     rendered = release.render()
-    if before is None:
+    if old_release is None:
         click.echo(fitted(*list_grants(rendered.objects, place.namespace)))
     else:
-        changes = list_grant_changes(parse_manifests(before.manifests), rendered.objects, place.namespace)
+        changes = list_grant_changes(parse_manifests(old_release.manifests), rendered.objects, place.namespace)
         click.echo(fitted(*changes) or "The rights stay as they are.")
-        _show_differences(before.given, values)
+        _show_differences(old_release.given, values)
     for warning in rendered.warnings:
         click.echo(fitted(warning), err=True)
     if dry_run:
         return Exit.OK
-    deed = "Install" if installed is None else "Upgrade to"
+    deed = "Upgrade to" if is_upgrade else "Install"
     confirm(f"{deed} hamgr {__version__} in namespace {place.namespace} of {server}?", yes)
+
+    # The question may have waited for long, so check that what was shown still holds.
     if _read_if_present(path) != on_disk:
         raise CommandError(f"{path} has changed since it was shown: repeat the command")
     with open_as_user(where) as kube:  # a new kubeconfig may have a context of the same name
         if kube.server != server:
             raise CommandError(f"context {config.context} now leads to {kube.server}: repeat the command")
-        if _find_release(kube, where) != (place, before):
+        if _find_release(kube, where) != (place, old_release):
             raise CommandError("the installed release has changed since it was shown: repeat the command")
     if text != on_disk:
         _write(path, text)
-    _run_helm(release, where, rendered.objects, path, timeout, is_upgrade=installed is not None)
+    _run_helm(release, where, rendered.objects, path, timeout, is_upgrade=is_upgrade)
     return Exit.OK
 
 
@@ -171,7 +178,10 @@ def _find_release(kube: Kube, where: Target) -> tuple[Install, InstalledRelease 
 
 
 def _suggest_file(kube: Kube, where: Target, installed: Obj | None) -> str:
-    """The doctor's values would take the alerts and every other choice away from an installed release."""
+    """Return the text of a new values file: the installed release's values, or else those that the doctor suggests.
+
+    An upgrade with the doctor's values would remove the release's alerts and all its other settings.
+    """
     if installed is not None:
         return _HEADER + yaml.safe_dump({"profile": ETCD} | installed, sort_keys=False, allow_unicode=True)
     preview = open_preview(kube, where)

@@ -20,8 +20,12 @@ _UNDONE = {
 
 @dataclass(frozen=True, slots=True)
 class Ordered:
-    """One override. until: when it ends, RFC 3339; empty: when it is undone, or with `once` when it is carried out.
-    orphaned: what it is about is not configured.
+    """One override, as it is shown to people.
+
+    until: when it expires, in RFC 3339, or "" if it has no time limit.
+    once: whether it ends as soon as it has been carried out.
+    undo: the command that removes it.
+    orphaned: whether it names a resource or node that the cluster file lacks.
     """
 
     name: str
@@ -35,28 +39,28 @@ class Ordered:
 
 
 def list_overrides(given: Overrides, configuration: Cib) -> Iterator[Ordered]:
-    """Each override, as people are told of it. configuration: the cluster file's."""
+    """Yield a description of each override. configuration: that of the cluster file."""
     known = {part.id for top in configuration.resources for part in tree(top)}
     known |= {node.name for node in configuration.nodes}
     for name, value in given.entries().items():
         signature = given.signatures.get(name)
-        what, undo, about = _describe_override(name, value)
-        orphaned = bool(set(about) - known)
+        what, undo, subjects = _describe_override(name, value)
+        orphaned = not known.issuperset(subjects)
         until = _format_time(value.until) if isinstance(value, Override | Order) and value.until is not None else ""
         yield Ordered(
-            name,
-            f"{what}{' (ORPHANED)' if orphaned else ''}",
-            signature.by if signature else "",
-            _format_time(signature.at) if signature and signature.at else "",
-            until,
-            signature is not None and signature.once,
-            f"hamgr overrides --remove {name}" if orphaned else undo,
-            orphaned,
+            name=name,
+            what=f"{what} (ORPHANED)" if orphaned else what,
+            by=signature.by if signature else "",
+            at=_format_time(signature.at) if signature and signature.at else "",
+            until=until,
+            once=signature is not None and signature.once,
+            undo=f"hamgr overrides --remove {name}" if orphaned else undo,
+            orphaned=orphaned,
         )
 
 
 def _describe_override(name: str, value: Override | Ticket | Order | str) -> tuple[str, str, tuple[str, ...]]:
-    """What it is, what undoes it, and what it is about."""
+    """Return the override's description, the command that undoes it, and the resources and nodes that it names."""
     if isinstance(value, Override):
         role = f" as {value.role}" if value.role else ""
         verb = "moved to" if value.score > 0 else "banned from"
@@ -70,14 +74,11 @@ def _describe_override(name: str, value: Override | Ticket | Order | str) -> tup
         return f"{value.resource}: {value.name}", f"hamgr overrides --remove {name}", (base_of(value.resource),)
     kind, _, rest = name.partition("/")
     owner, _, key = rest.rpartition("/")
-    undo = _UNDONE.get((kind, key, value.lower()), "")
-    if undo:
-        return (
-            f"{owner or 'the cluster'}: {key}={value}",
-            f"hamgr {undo.format(owner)}".rstrip(),
-            (owner,) if owner else (),
-        )
-    return f"{owner or 'the cluster'}: {key}={value}", f"hamgr overrides --remove {name}", (owner,) if owner else ()
+    what = f"{owner or 'the cluster'}: {key}={value}"
+    subjects = (owner,) if owner else ()
+    if command := _UNDONE.get((kind, key, value.lower())):
+        return what, f"hamgr {command.format(owner)}".rstrip(), subjects
+    return what, f"hamgr overrides --remove {name}", subjects
 
 
 def _format_time(at: float) -> str:

@@ -91,6 +91,7 @@ def run_trial(where: Target, options: Options) -> int:
                 result = _try_node_loss(kube, store, scratch, model, node, options)
                 _publish(result, options.output)
             finally:
+                # If the database has not recovered, its objects may need the dead node to go: do not wait for that.
                 is_stuck = result is not None and result.rows_lost is None and result.incident is not None
                 remove_scratches(kube, TRIAL, [scratch], 0 if is_stuck else REMOVAL_S)
     return Exit.OK if result.passed else Exit.ERROR
@@ -186,20 +187,24 @@ def _try_node_loss(kube: Kube, store: Store, scratch: Scratch, model: Model, nod
 
 def _follow(kube: Kube, watch: Watch, options: Options) -> None:
     """Return when the database serves again, or the time is up. Raises KubeError if the last look has failed."""
-    deadline, checks_before = time.monotonic() + options.window_s, watch.rows.checks
+    deadline = time.monotonic() + options.window_s
+    checks_before = watch.rows.checks
     while SERVING not in watch.reached:
-        is_last, before = time.monotonic() > deadline, set(watch.reached)
+        is_last_look = time.monotonic() > deadline
+        reached_before = set(watch.reached)
         try:
             watch.look(kube)
             watch.check_rows(kube, checks_before)
         except KubeError:  # the API server's way to the kubelets may have died with the node
-            if is_last:
+            if is_last_look:
                 raise
-        for stage in (each for each in _NEWS if each in watch.reached and each not in before):
-            say(f"{time.strftime('%T')} {_NEWS[stage]}")
-        if LOST in watch.reached.keys() - before:
+        new_stages = watch.reached.keys() - reached_before
+        for stage, news in _NEWS.items():
+            if stage in new_stages:
+                say(f"{time.strftime('%T')} {news}")
+        if LOST in new_stages:  # the owner's time to power off is over, and the failover's time begins
             deadline = time.monotonic() + options.timeout_s
-        elif is_last:
+        elif is_last_look:
             return
         time.sleep(_LOOK_S)
 
@@ -220,11 +225,12 @@ def _fetch_record(store: Store, watch: Watch) -> tuple[Incident | None, str]:
 
 
 def _publish(result: Result, output: str) -> None:
-    """A trial is hard to repeat, so its result is also saved in both other forms."""
+    """Print the result, and save it as JSON and HTML too, because a trial is hard to repeat."""
     forms = {"json": as_document(asdict(result), "json"), "html": render_html(result)}
-    click.echo(
-        fitted(render_text(result)) if output == TEXT else forms.get(output) or as_document(asdict(result), output)
-    )
+    if output == TEXT:
+        click.echo(fitted(render_text(result)))
+    else:
+        click.echo(forms.get(output) or as_document(asdict(result), output))
     stem = f"hamgr-trial-{result.date[:19].replace('-', '').replace(':', '')}Z"
     try:
         for suffix, text in forms.items():
