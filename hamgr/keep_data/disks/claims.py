@@ -129,13 +129,7 @@ class ClaimWatch:
         if not is_used and self._has_left_protection(record, is_intact=is_intact):
             return forgotten
 
-        is_new = disk is not None and not disk.is_same(record.disk)
-        if (
-            is_new
-            and pv
-            and disk
-            and (ANNOTATION_RESTORED in annotations_of(pv) or any(map(disk.is_same, record.lost)))
-        ):
+        if pv and disk and _is_chosen(pv, disk, record):
             return ClaimRecord(record.workload, disk, is_chosen=True)
         if disk is None and key in self._restoring:
             return record  # it is between its two claims, and the watch of restores reports it if that lasts
@@ -223,3 +217,10 @@ class ClaimWatch:
 
 def spell_restore(*arguments: str) -> str:
     return f"`{' '.join(('kubectl', 'hamgr', 'restore', *arguments))}`"
+
+
+def _is_chosen(pv: Obj, disk: Disk, record: ClaimRecord) -> bool:
+    """Return whether the owner has changed the claim to this disk: by a restore, or back to one that it had lost."""
+    if disk.is_same(record.disk):
+        return False
+    return ANNOTATION_RESTORED in annotations_of(pv) or any(map(disk.is_same, record.lost))
