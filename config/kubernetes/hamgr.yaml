@@ -337,7 +337,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: 7d51e2bd14e8a8be8be9174e204f7b1510287c6fb36a183ebec74344144be572
+        checksum/settings: 5ac2f217f70ed7709eae3db9944939165220de7dfb8f6eaeacc38d274c2d4faf
     spec:
       serviceAccountName: hamgrd
       priorityClassName: hamgr-critical
