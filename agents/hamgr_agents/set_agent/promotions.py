@@ -38,10 +38,8 @@ from hamgr_agents.set_agent.differences import ReplicaDifferences
 from hamgr_agents.set_agent.lost_pod import LostPod
 from hamgr_agents.set_agent.parameters import promotes_without_disk
 from hamgr_agents.set_agent.room import RoomForPrimary
-from hamgr_agents.set_agent.scores import PromotionScores
+from hamgr_agents.set_agent.scores import REFUSED_S, PromotionScores
 from hamgr_agents.sql import said
-
-_REFUSED_S = 60.0  # for how long the next attempt to promote remembers why this one was put off
 
 
 class Promotions:
@@ -70,11 +68,11 @@ class Promotions:
                 self._servers.build_group(ctx), until, accepted_by, patient=patient, may_give_way=may_give_way
             )
         except Damaged as error:  # only once: if the replica does not take over, a damaged primary is better than none
-            self._resumes_until[ctx.instance] = ctx.clock() + 2 * _REFUSED_S
+            self._resumes_until[ctx.instance] = ctx.clock() + 2 * REFUSED_S
             return self._not_promoted(ctx, error, accepted_by)
         except StillApplying as error:  # the next attempt runs while the old primary's disk is started
             with self._guard:
-                self._applying[ctx.instance] = ctx.clock() + _REFUSED_S
+                self._applying[ctx.instance] = ctx.clock() + REFUSED_S
             return waiting(str(error))
         except Refused as error:
             result = self._not_promoted(ctx, error, accepted_by)
@@ -122,9 +120,8 @@ class Promotions:
         try:
             group, successor = self._servers.build_group(ctx), number_of(ctx.meta[SUCCESSOR]) or 0
             check_successor(group, successor, budget_s)
-            self._differences.require_equal_rows(
-                ctx, group, successor
-            )  # only here: during the demotion, clients would wait
+            # The rows are compared only here, because clients would wait for that during the demotion.
+            self._differences.require_equal_rows(ctx, group, successor)
         except Refused as error:
             return ActionResult(Ocf.ERR_GENERIC, str(error))
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:

@@ -31,7 +31,7 @@ from hamgr_agents.set_agent.attributes import (
 from hamgr_agents.set_agent.parameters import promotes_without_disk
 
 _GIVES_WAY_S = 3.0  # how long a demoted primary has the first claim to its role
-_REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
+REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +64,7 @@ class PromotionScores:
         by_order = bool(self.find_who_accepts_loss(ctx))
         if record.primary is None and not by_order:
             return SCORE_FIRST if ctx.number == 0 else None
-        if state.fit and _has_primary(ctx) and not ctx.meta.get("order_successor"):
+        if state.fit and has_primary(ctx) and not ctx.meta.get("order_successor"):
             self._note_joined(ctx.instance)
         if self._is_refused(ctx):
             return SCORE_NEVER
@@ -95,7 +95,7 @@ class PromotionScores:
         the other one is down, because it may be moving to the only node that can have the role.
         """
         with self._guard:
-            if _has_primary(ctx):
+            if has_primary(ctx):
                 self._gave_way.discard(ctx.instance)
                 return False
             gave_way = ctx.instance in self._gave_way
@@ -137,7 +137,7 @@ class PromotionScores:
             better, promoted_by = self._find_preferred_instance(ctx), ctx.clock() + _GIVES_WAY_S
         if better is None:
             return waiting(str(refused))
-        until = ctx.clock() + _REFUSED_S
+        until = ctx.clock() + REFUSED_S
         with self._guard:
             self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more, promoted_by)
             if refused.better is not None:
@@ -161,12 +161,10 @@ class PromotionScores:
             return None
         if record.primary is None or record.primary == ctx.number or record.handover is None:
             return None
-        return (
-            record.primary
-            if self._servers.is_up(ctx, record.primary) and time.time() >= record.handover.until
-            else None
-        )
+        if self._servers.is_up(ctx, record.primary) and time.time() >= record.handover.until:
+            return record.primary
+        return None
 
 
-def _has_primary(ctx: ActionContext) -> bool:
+def has_primary(ctx: ActionContext) -> bool:
     return any(peer.role == PROMOTED and not peer.lost for peer in ctx.peers)
