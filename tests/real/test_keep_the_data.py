@@ -26,6 +26,7 @@ from hamgr.cli.restore.record import name_staging_claim
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, POD, PV, PVC, annotations_of, labels_of, name_of, uid_of
 from hamgr.kube.pods import is_ready
+from hamgr.kube.reclaim import is_retained
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT
 
 pytestmark = [pytest.mark.long(reason="restores a database many times"), pytest.mark.timeout(900)]
@@ -127,6 +128,18 @@ def reader(cluster):
     return Reader(cluster)
 
 
+def test_the_disk_is_kept_and_a_claims_own_limit_warns(cluster, reader):
+    reader.run(GUIDE, "--retain")
+    assert is_retained(cluster.request("get", PV.path(cluster.name_volume())))
+    reader.run(GUIDE, "min-free", changes={"5Gi": "1000Mi"})
+    try:
+        cluster.until(lambda: "disk-low" in cluster.list_warnings())
+        print(cluster.run_plugin("status", check=False))
+    finally:
+        cluster.kubectl("annotate", "pvc/mariadb-data", SHOP, "hamgr.io/min-free-")
+    cluster.await_whole(1)
+
+
 def test_a_snapshot_under_load_starts_in_a_copy_that_leaves_nothing(cluster, reader):
     assert "no regular backup of" in cluster.run_plugin("doctor")
     volumes, server = cluster.list_volumes(), uid_of(cluster.find_user("mariadb-data"))
@@ -149,14 +162,14 @@ def test_the_schedule_takes_one_at_once_and_the_status_shows_it(cluster, reader)
     assert "no regular backup of" not in cluster.run_plugin("doctor")
 
 
-def test_a_schedule_rotates_its_own_snapshots(cluster):
+def test_a_schedule_rotates_its_own_snapshots(cluster, reader):
     def list_scheduled():
         return [each["name"] for each in cluster.list_snapshots() if each["origin"] == "scheduled"]
 
     (first,) = list_scheduled()
     cluster.run_plugin("snapshot", DATABASE, "--every=1m", "--keep=1")
     cluster.until(lambda: first not in list_scheduled())
-    cluster.run_plugin("snapshot", DATABASE, "--every=off")
+    reader.run(GUIDE, "--every off")
     assert [each["origin"] for each in cluster.list_snapshots()] == ["scheduled", "manual"]
 
 
@@ -169,11 +182,18 @@ def test_a_damaging_migration_is_undone_and_so_is_that_restore(cluster, reader):
     cluster.query(f"RENAME TABLE {Writer.TABLE} TO {Writer.TABLE}_broken")
 
     assert taken in reader.run(GUIDE, "restore deployment/mariadb -n shop\n")
-    shown = reader.run(GUIDE, "--from SOURCE", changes={"SOURCE": taken})
+    reader.run(GUIDE, "SOURCE --dry-run", changes={"SOURCE": taken})
+    assert cluster.read_claim() == claim
+    shown = reader.run(GUIDE, "--from SOURCE\n", changes={"SOURCE": taken})
     assert before <= cluster.read_rows() < everything
     assert labels_of(cluster.read_claim()) == labels_of(claim)
     upgrade_release(cluster, "2")
     assert labels_of(cluster.read_claim())["version"] == "2"
+
+    reader.run(GUIDE, "name: left-behind")
+    changes = {"NAME": claim["spec"]["volumeName"], "shop.orders": f"{Writer.TABLE}_broken"}
+    assert str(len(everything)) in reader.run(GUIDE, "restore deployment/left-behind", changes=changes).split()
+    reader.run(GUIDE, "pvc left-behind")
 
     began = time.monotonic()
     cluster.run_plugin(*re.search("To undo this: `hamgr (.*?)`", shown)[1].split(), "--yes")
@@ -279,6 +299,7 @@ def test_a_deleted_manifest_that_is_applied_again_gets_its_disk_back(cluster):
     assert cluster.read_rows() == set()
     cluster.until(lambda: "claim-replaced" in cluster.list_warnings())
     (warning,) = (each.text for each in cluster.status().found if each.code == "claim-replaced")
+    print(cluster.run_plugin("status", check=False))
     cluster.run_plugin(*re.search("`(?:kubectl )?hamgr (restore .*?)`", warning)[1].split(), "--yes")
     assert (cluster.read_rows(), cluster.name_volume()) == (rows, old)
     apply_manifest(cluster, version="3")

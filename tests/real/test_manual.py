@@ -21,21 +21,20 @@ from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr import __version__
-from hamgr.kube.objects import POD, name_of, uid_of
+from hamgr.kube.objects import DEPLOYMENT, POD, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = [pytest.mark.long(reason="installs, crashes, upgrades and uninstalls a cluster"), pytest.mark.timeout(900)]
 
 README, UPGRADE = ROOT / "README.md", ROOT / "docs/reference/upgrade.md"
-INSTALL, PROTECT, DAILY, TROUBLE, TKE = (
-    ROOT / f"docs/{name}.md" for name in ("install", "protect", "daily", "troubleshooting", "tke")
+INSTALL, PROTECT, CLIENTS, DAILY, TROUBLE, TKE = (
+    ROOT / f"docs/{name}.md" for name in ("install", "protect", "clients", "daily", "troubleshooting", "tke")
 )
 DATABASE, APPLICATION = "shop/deployment/mariadb", "shop/deployment/web"
 IDLE = "trap exit TERM; sleep infinity & wait"
 # These need a cloud. test_power_fence.py tests the power fence against imitations of the clouds.
 NOT_RUN = {"kubectl hamgr fence test power-fence", "kubectl hamgr fence NODE --level node"}
 NOT_RUN |= {"helm template | kubectl apply"}  # names a way to install, which test_starting_over.py tests
-NOT_RUN |= {"kubectl hamgr drill trial deployment/mariadb -n shop"}  # test_first_hour.py runs it
 # Kubernetes replaces these in a drain or a failover. They may come and go, but must not have a mark of hamgr's.
 TRANSIENT = {"Pod", "VolumeAttachment"}
 
@@ -72,6 +71,16 @@ class ShopCluster(ProtectedCluster):
     def list_application_nodes(self):
         pods = [pod for pod in self.pods("app=web") if "deletionTimestamp" not in pod["metadata"]]
         return [node_of(pod) for pod in pods if is_ready(pod)]
+
+    def read_deployment(self):
+        return self.request("get", DEPLOYMENT.path("mariadb", "shop"))
+
+    def change_deployment(self, spec):
+        self.kubectl("patch", "deployment/mariadb", "--namespace=shop", f"--patch={json.dumps({'spec': spec})}")
+        self.kubectl("rollout", "status", "deployment/mariadb", "--namespace=shop")
+
+    def change_server(self, **fields):
+        self.change_deployment({"template": {"spec": {"containers": [{"name": "mariadb", **fields}]}}})
 
     def list_objects(self):
         """Return the objects of every kind that the API server can list, except Events."""
@@ -144,12 +153,15 @@ def marks_before(cluster):
 
 def test_the_doctor_answers_before_the_install_and_changes_nothing(cluster, reader, marks_before):
     assert reader.run(INSTALL, "hamgr doctor\n", exit_code=105).startswith(f"{DATABASE} could fail over.")
+    assert yaml.safe_load(reader.run(INSTALL, "doctor --values"))["namespaces"] == ["shop"]
+    assert "delete pods" in reader.run(INSTALL, "TAG --dry-run")
+    assert not reader.values.exists()
     assert cluster.read_marks() == marks_before
 
 
 def test_the_install_names_a_mistyped_image_and_the_same_command_installs_the_corrected_one(cluster, reader):
     mistyped = {"--image REGISTRY/hamgr": f"--timeout 20s --image {cluster.mistyped_image}"}
-    failure = reader.run(INSTALL, "install --image", exit_code=1, changes=mistyped)
+    failure = reader.run(INSTALL, "install --image", exit_code=1, changes=mistyped, is_sample=False)
     diagnosis = reader.run(INSTALL, "hamgr doctor\n", exit_code=69, is_sample=False)
     for text in (failure, diagnosis):
         assert f"cannot pull the image {cluster.mistyped_image}:first" in " ".join(text.split())
@@ -157,14 +169,14 @@ def test_the_install_names_a_mistyped_image_and_the_same_command_installs_the_co
     values = yaml.safe_load(reader.values.read_text())
     assert {name: values[name] for name in expected} == expected
     assert values["attacherLease"] in cluster.kubectl("get", "leases", "--namespace=kube-system").split()
-    assert "STATUS: deployed" in reader.run(INSTALL, "install --image")
+    assert "STATUS: deployed" in reader.run(INSTALL, "install --image", is_sample=False)
     assert {pod["spec"]["containers"][0]["image"] for pod in cluster.ready_pods()} == {"hamgr:first"}
 
 
 def test_the_printed_values_suffice_to_protect_both_workloads_and_send_a_message(cluster, reader, messages):
     before = {uid_of(pod) for pod in cluster.pods("app")}
     assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb")
-    assert f"{APPLICATION} is protected" in reader.run(README, "protect deployment/web")
+    assert f"{APPLICATION} is protected" in reader.run(PROTECT, "protect deployment/web")
     cluster.await_whole(2)
     shown = reader.run(README, "alert test")
     assert all(re.search(rf"{name} +1/1 +n\d +yes", shown) for name in (DATABASE, APPLICATION))
@@ -203,6 +215,8 @@ def test_a_crash_of_both_workloads_and_the_only_attacher_loses_no_row_and_is_rep
     assert all(re.search(rf"{name} was down for at (most|least) \d+ s", report) for name in (DATABASE, APPLICATION))
     assert "No acknowledged write can have been lost" in report
     assert f"node {node} is fenced" in reader.run(DAILY, "hamgr status", is_sample=False)
+    assert "hamgr.io/fenced" in reader.run(TROUBLE, "{.spec.taints}", changes={"NODE": node})
+    assert "reset" in reader.run(CLIENTS, "incident --full")
     cluster.sandbox.start(node)
     cluster.await_whole(2)
 
@@ -216,18 +230,62 @@ def test_the_uninstall_keeps_the_workloads_running_and_leaves_nothing(cluster, r
 
 
 def test_the_guide_installs_it_again_and_protects_the_database(cluster, reader):
+    reader.values.unlink()
+    reader.run(INSTALL, "enforce=privileged")
+    reader.run(INSTALL, "install --image")
     reader.run(INSTALL, "upgrade --install")
-    assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb")
-    reader.run_prose(PROTECT, "unprotect deployment/mariadb -n shop")
+    assert f"{DATABASE} is protected" in reader.run(PROTECT, "protect deployment/mariadb", is_sample=False)
+    reader.run(PROTECT, "unprotect")
     assert f"{DATABASE} can fail over" in reader.run(PROTECT, "protect --all")
-    assert "delivered" in reader.run(INSTALL, "alert test")
-    server = {"name": "mariadb", "livenessProbe": {"tcpSocket": {"port": 3306}, "initialDelaySeconds": 30}}
-    patch = json.dumps({"spec": {"template": {"spec": {"containers": [server]}}}})
-    cluster.kubectl("patch", "deployment/mariadb", "--namespace=shop", f"--patch={patch}")
-    cluster.kubectl("rollout", "status", "deployment/mariadb", "--namespace=shop")
+    assert "hamgr-resetter" in reader.run(CLIENTS, "get daemonset")
+
+
+def test_the_webhook_works_from_a_secret_and_leaves_the_values_file(cluster, reader):
+    reader.run(INSTALL, "secret/chat")
+    assert reader.placeholders["WEBHOOK_URL"] not in reader.values.read_text()
     cluster.await_whole(1)
+    assert "delivered" in reader.run(INSTALL, "alert test")
+
+
+def test_the_queries_about_commits_find_an_unsafe_table(cluster):
+    settings, tables = re.findall(r"(?s)```sql\n(.*?)```", PROTECT.read_text())
+    with cluster.connect_to(*cluster.find_address("mariadb")) as connection, connection.cursor() as cursor:
+        cursor.execute(settings)
+        assert cursor.fetchall() == ((1, 0, 0),)
+        cursor.execute("CREATE DATABASE search")
+        cursor.execute("CREATE TABLE search.words (id INT) ENGINE=MyISAM")
+        cursor.execute(tables)
+        assert cursor.fetchall() == (("search", "words", "MyISAM"),)
+        cursor.execute("DROP DATABASE search")
+
+
+def test_protect_sets_the_strategy_without_a_restart(cluster, reader):
+    before = uid_of(cluster.find_database())
+    cluster.change_deployment({"strategy": {"type": "RollingUpdate"}})
+    reader.run(PROTECT, "--recreate")
+    assert cluster.read_deployment()["spec"]["strategy"] == {"type": "Recreate"}
+    assert uid_of(cluster.find_database()) == before
+
+
+def test_a_server_that_does_not_sync_can_fail_over_once_its_loss_is_accepted(cluster, reader):
+    cluster.change_server(args=["--innodb-flush-log-at-trx-commit=2"])
+    assert "can fail over" in reader.run(PROTECT, "--accept-loss")
+    cluster.change_server(args=None)
+
+
+def test_the_write_probe_is_added_under_a_client(cluster, reader):
     with cluster.writing_rows("mariadb"):
-        report = reader.run(PROTECT, "--fix")
+        reader.run(PROTECT, "--write-probe")
+    assert "exec" in cluster.find_database()["spec"]["containers"][0]["livenessProbe"]
+    cluster.change_server(livenessProbe=None, startupProbe=None)
+
+
+def test_a_hasty_probe_is_corrected_and_the_printed_undo_brings_it_back(cluster, reader):
+    cluster.change_server(livenessProbe={"tcpSocket": {"port": 3306}, "initialDelaySeconds": 30})
+    cluster.await_whole(1)
+    assert "initialDelaySeconds: 3600" in reader.run(PROTECT, "--fix --dry-run")
+    with cluster.writing_rows("mariadb"):
+        report = reader.run(PROTECT, "--fix\n")
     assert cluster.find_database()["spec"]["containers"][0]["livenessProbe"]["initialDelaySeconds"] == 3600
     cluster.await_whole(1)
     cluster.kubectl(*re.search("`kubectl (.* rollout undo .*)`", report)[1].split())
@@ -238,7 +296,11 @@ def test_the_guide_installs_it_again_and_protects_the_database(cluster, reader):
 
 def test_the_daily_checks_say_that_the_database_can_fail_over(cluster, reader):
     assert re.search(rf"{DATABASE} +1/1 +n\d +yes", reader.run(DAILY, "hamgr status"))
-    assert "CLUSTER OK" in reader.run_prose(DAILY, "status -s")
+    assert "CLUSTER OK" in reader.run(DAILY, "status -s")
+    (spare,) = set(cluster.sandbox.node_names) - {node_of(cluster.find_database())}
+    assert spare in reader.run(DAILY, "hamgr why")
+    assert spare in reader.run(TROUBLE, "get nodes -L")
+    assert "ALLOWVOLUMEEXPANSION" in reader.run(TKE, "get storageclass")
     assert APPLICATION in reader.run(DAILY, "hamgr doctor")
     assert "leading" in reader.run_prose(TROUBLE, "--tail=200")
     with reader.start(find_prose_command(DAILY, "hamgr web")) as terminal:
@@ -263,18 +325,31 @@ def test_a_viewer_may_read_the_status_and_no_secret(cluster, reader):
 def test_a_drill_is_measured_and_reported(cluster, reader):
     with cluster.writing_rows("mariadb"):
         assert re.search(r"was down for \d+ s", reader.run(DAILY, "hamgr drill"))
-    assert "drill" in reader.run_prose(DAILY, "--since 1y")
     cluster.await_whole(1)
+
+
+def test_a_trial_passes_and_leaves_nothing_to_clean(cluster, reader):
+    (spare,) = set(cluster.sandbox.node_names) - {node_of(cluster.find_database())}
+    try:
+        steps = {f"Power off node {spare}": lambda: cluster.sandbox.crash(spare)}
+        assert "PASS, " in reader.run(DAILY, "drill trial", steps=steps)
+    finally:
+        cluster.sandbox.start(spare)
+    cluster.await_whole(1)
+    reader.run(DAILY, "trial --clean")
+    assert cluster.pods("hamgr.io/trial") == []
 
 
 def test_the_remedies_move_the_database_off_a_node_and_restart_the_application(cluster, reader):
     pod = cluster.find_database()
     reader.placeholders["POD"] = name_of(pod)
+    assert "Events:" in reader.run(TROUBLE, "describe pod")
     with cluster.writing_rows("mariadb"):
         reader.run_prose(TROUBLE, "fence POD -n shop")
     assert uid_of(cluster.find_database()) != uid_of(pod)
     cluster.await_whole(1)
     node = reader.placeholders["NODE"] = node_of(cluster.find_database())
+    assert node in reader.run(TROUBLE, "NODE --dry-run")
     with cluster.writing_rows("mariadb"):
         cluster.sandbox.crash(node)
         reader.run_prose(TROUBLE, "fence NODE")
@@ -289,11 +364,17 @@ def test_the_remedies_move_the_database_off_a_node_and_restart_the_application(c
     cluster.await_whole(1)
 
 
+def test_the_years_list_has_the_drill_and_the_id_of_each_outage(cluster, reader):
+    assert "drill" in reader.run(DAILY, "--since 1y")
+    first = re.search(r"(?m)^(\d+) ", cluster.run_plugin("incident", "--since=1y"))[1]
+    assert "deployment/mariadb" in reader.run(DAILY, "incident ID", changes={"ID": first})
+
+
 def test_an_upgrade_replaces_the_daemons_and_keeps_the_database_running(cluster, reader):
     before = uid_of(cluster.find_database())
     assert "CLUSTER OK" in reader.run_prose(INSTALL, "status -s")
     reader.run(UPGRADE, "helm get values")
-    assert 'image.tag: "first" -> "second"' in reader.run(INSTALL, "install --image", changes={"TAG": "second"})
+    assert 'image.tag: "first" -> "second"' in reader.run(INSTALL, "NEW_TAG", changes={"NEW_TAG": "second"})
     unchanged = reader.run_prose(INSTALL, "hamgr install")
     assert unchanged.startswith("The rights stay as they are.\nThe values are those already installed.")
     cluster.await_whole(1)
@@ -302,8 +383,10 @@ def test_an_upgrade_replaces_the_daemons_and_keeps_the_database_running(cluster,
     assert uid_of(cluster.find_database()) == before
 
 
-def test_unprotect_removes_the_label(cluster, reader):
-    reader.run_prose(PROTECT, "unprotect deployment/mariadb -n shop")
+def test_the_dry_run_of_a_purge_lists_the_label_and_unprotect_removes_it_without_hamgr(cluster, reader):
+    cluster.uninstall()
+    assert "hamgr.io/protect" in reader.run(INSTALL, "purge --dry-run")
+    reader.run(PROTECT, "unprotect", is_sample=False)
     assert "hamgr.io" not in cluster.kubectl("get", "deployments", "--namespace=shop", "--show-labels")
 
 
