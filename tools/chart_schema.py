@@ -243,7 +243,7 @@ VALUES = {
     "checkImage": flag("Runs a new image once before an upgrade replaces any hamgrd."),
     "etcd": typed("object", "For profile etcd: the store.", properties=_ETCD),
     "settings": typed("object", "More settings for hamgrd.yaml.", properties=describe_settings(Settings)) | _STRICT,
-    "lookAtDisks": flag("For profile etcd: lets hamgrd find disks that are full or read-only."),
+    "lookAtDisks": flag("For profile etcd: lets hamgrd find disks that are read-only."),
     "nodeBootId": flag("For nodes that are containers: mounts the node's boot id file."),
     "nodeSelector": typed("object", "Labels of the nodes on which hamgrd runs."),
     "tolerations": typed(["array", "object"], "hamgrd's tolerations. The profile light uses only those with a key."),

@@ -99,6 +99,7 @@ def _describe_conversion(replication: Replication, workload: Workload) -> Iterat
     days = replication.server_params.get("binlog_days")
     logs = f" Binary logs expire after {days} days." if days else ""
     yield f"Write throughput can fall to a third.{logs} Other files on the claim are not copied."
+    yield "`snapshot` and `restore` do not work for a pair. Back it up with `manifest dump`."
     # A server without a binary log has no readers. One that could not be asked may have some.
     if "log_bin" in replication.pairing.kept or not replication.pairing.kept:
         yield _LOG_READERS

@@ -215,7 +215,7 @@ def test_the_same_cron_job_dumps_the_pair_and_uploads_what_is_missing(story):
     cluster = story.cluster
     cluster.install("--set=profile=light,namespaces={shop},protectOnly=false", "--wait")
     cluster.replicate()
-    assert cluster.dump("converted")[0]
+    assert "condition met" in story.reader.run(GUIDE, "dump-$(date", changes=SOON)
     assert len(story.s3.list_objects("shop-backups")) == 8
     cluster.apply_cron_job(*BUCKET)
     cluster.query("CREATE EVENT shop.tick ON SCHEDULE EVERY 1 DAY DO DO 1")  # the replica gets it disabled

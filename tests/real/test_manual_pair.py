@@ -169,7 +169,7 @@ def audit(cluster, orders, journal):
 def test_replicate_says_little_and_the_manifest_passes_with_the_edits_that_it_names(cluster, reader):
     shown = reader.run(PAGE, "hamgr replicate", changes={"-n shop": "-n shop --same-zone"})
     preview = shown.partition("[y/N]")[0]
-    assert len(preview.splitlines()) <= 11, "with its warning, on 120 columns"
+    assert len(preview.splitlines()) <= 12, "with its warning, on 120 columns"
     assert "cluster file" not in shown
     cluster.await_pair()
     assert cluster.ask_both("SELECT @@binlog_expire_logs_seconds DIV 86400") == [["10"], ["10"]]
@@ -208,8 +208,9 @@ def list_codes(cluster):
 
 def test_the_cron_job_dumps_with_a_position(cluster, reader):
     cluster.await_pair()
-    reader.run(PAGE, "first-dump", changes={"1h": "90s"})
-    assert re.search(r"Z_0-\d-\d+\.sql\.gz", cluster.kubectl("logs", "job/first-dump", SHOP))
+    reader.run(PAGE, "manifest dump")
+    job = reader.run(PAGE, "create job", changes={"1h": "90s"}).split()[0]
+    assert re.search(r"Z_0-\d-\d+\.sql\.gz", cluster.kubectl("logs", job, SHOP))
 
 
 def test_a_failed_dump_warns_until_the_next_one_and_the_pair_can_still_fail_over(cluster):

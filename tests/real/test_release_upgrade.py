@@ -69,6 +69,7 @@ def test_a_protected_database_and_a_pair_serve_throughout_the_upgrade_and_fail_o
         cluster.until(lambda: list_versions(cluster) == {__version__})
         cluster.await_whole(1)
         assert read_what_stays(cluster) == before
+        cluster.until(lambda: cluster.status().disks)  # a new leader has yet to ask the kubelets
         for plugin in (cluster.run_old_plugin, cluster.run_plugin):
             assert list_missing_fields(fields, plugin) == []
         for writer in (single, pair):
@@ -121,6 +122,7 @@ def query_db(cluster, *statements):
     with cluster.connect_to(*cluster.find_address("db"), PATIENCE_S) as connection, connection.cursor() as cursor:
         for statement in statements:
             cursor.execute(statement)
+        connection.commit()
         return cursor.fetchall()
 
 

@@ -510,7 +510,7 @@ class Reporter:
                 value = choose_advice(" (the chart's `lookAtDisks`)", "")
                 text = (
                     f"the hamgrd on {node} cannot inspect the kubelet's disks ({why}): it does not see one that is "
-                    f"full or read-only, and parking is slower after a reboot. Give it the group root{value}, "
+                    f"read-only, and parking is slower after a reboot. Give it the group root{value}, "
                     "and the kubelet's directory as `kubernetes.kubelet-dir`"
                 )
                 yield Finding("disks-unseen", text, node=node)
