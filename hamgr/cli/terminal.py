@@ -10,7 +10,7 @@ from hamgr.cib.text import escape_controls
 
 # Line ends, the colours of render/colours.py, and click.clear().
 _OWN_CONTROLS = re.compile(r"(\n|\x1b\[(?:0|1|31|33)m|\A\x1b\[2J\x1b\[1;1H\Z)")
-_PAGE = re.compile(r"(?<![\w/])docs/[\w/-]+\.md")
+_LINE_WITH_PAGE = re.compile(r"(?m)^(?P<comment># )?.*(?<![\w/])docs/[\w/-]+\.md")
 _WHERE_PAGES_ARE = "The pages under docs/ are in hamgr's repository.\n"
 
 
@@ -24,10 +24,10 @@ def escape_foreign_controls(text: str) -> str:
 class _Terminal:
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
-        self.has_cited_page = False
+        self.citation: re.Match[str] | None = None
 
     def write(self, text: str) -> int:
-        self.has_cited_page = self.has_cited_page or _PAGE.search(text) is not None
+        self.citation = self.citation or _LINE_WITH_PAGE.search(text)
         self._stream.write(escape_foreign_controls(text))
         return len(text)
 
@@ -39,7 +39,8 @@ class _Terminal:
 def guard_terminal() -> Iterator[None]:
     """Escape what is written to stdout and stderr if they are terminals. A pipe may carry a user's file: it stays.
 
-    The package has no manual, so a text that cites a page is followed by one line that says where it is.
+    The package has no manual, so a text that cites a page is followed by one line that says where it is. After
+    a citation in a comment, that line is a comment too: users copy YAML from the screen.
     """
     before = sys.stdout, sys.stderr
     guarded: list[Any] = [_Terminal(each) if each and each.isatty() else each for each in before]
@@ -48,5 +49,7 @@ def guard_terminal() -> Iterator[None]:
         yield
     finally:
         sys.stdout, sys.stderr = before
-    if cited := next((each for each in guarded if isinstance(each, _Terminal) and each.has_cited_page), None):
-        cited.write(_WHERE_PAGES_ARE)
+    for each in guarded:
+        if isinstance(each, _Terminal) and each.citation:
+            each.write((each.citation["comment"] or "") + _WHERE_PAGES_ARE)
+            break

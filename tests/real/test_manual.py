@@ -283,7 +283,10 @@ def test_the_write_probe_is_added_under_a_client(cluster, reader):
 def test_a_hasty_probe_is_corrected_and_the_printed_undo_brings_it_back(cluster, reader):
     cluster.change_server(livenessProbe={"tcpSocket": {"port": 3306}, "initialDelaySeconds": 30})
     cluster.await_whole(1)
+    label = "label", "deployment/mariadb", "--namespace=shop"
+    cluster.kubectl(*label, "app.kubernetes.io/managed-by=Helm")
     assert "initialDelaySeconds: 3600" in reader.run(PROTECT, "--fix --dry-run")
+    cluster.kubectl(*label, "app.kubernetes.io/managed-by-")
     with cluster.writing_rows("mariadb"):
         report = reader.run(PROTECT, "--fix\n")
     assert cluster.find_database()["spec"]["containers"][0]["livenessProbe"]["initialDelaySeconds"] == 3600

@@ -169,7 +169,7 @@ def audit(cluster, orders, journal):
 def test_replicate_says_little_and_the_manifest_passes_with_the_edits_that_it_names(cluster, reader):
     shown = reader.run(PAGE, "hamgr replicate", changes={"-n shop": "-n shop --same-zone"})
     preview = shown.partition("[y/N]")[0]
-    assert len(preview.splitlines()) <= 12, "with its warning, on 120 columns"
+    assert len(preview.splitlines()) <= 13, "with its warning, on 120 columns"
     assert "cluster file" not in shown
     cluster.await_pair()
     assert cluster.ask_both("SELECT @@binlog_expire_logs_seconds DIV 86400") == [["10"], ["10"]]

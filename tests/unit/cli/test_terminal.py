@@ -54,3 +54,11 @@ def test_an_error_says_where_its_page_is(monkeypatch):
     monkeypatch.setattr(sys, "stderr", terminal)
     complain("see docs/pair.md", 1)
     assert terminal.buffer.getvalue().decode().splitlines() == ["hamgr: see docs/pair.md", WHERE]
+
+
+def test_yaml_that_cites_a_page_can_be_copied_from_the_screen(monkeypatch):
+    terminal = Terminal(io.BytesIO(), encoding="utf-8", write_through=True)
+    monkeypatch.setattr(sys, "stdout", terminal)
+    with guard_terminal():
+        print("protectOnly: true\n# See docs/pair.md.\nprofile: light")
+    assert terminal.buffer.getvalue().decode().endswith(f"profile: light\n# {WHERE}\n")
