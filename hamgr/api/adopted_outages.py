@@ -1,19 +1,27 @@
 """Counts the outages of a pair's or an adopted database's resources once, under its workload's name. Pure."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from hamgr.api.events import Event
 from hamgr.api.incident import Outage, seconds
 from hamgr.api.story import Story
 
+type Owners = Mapping[str, tuple[str, bool]]  # by resource: the workload, and whether it only serves reads
 
-def merge_by_workload(story: Story, outages: Sequence[Outage]) -> tuple[Outage, ...]:
-    """A Service for reads has an outage of its own only while its database takes writes."""
-    owners = {}  # by resource: the workload, and whether it only serves reads
-    for noted in story.of("decision", "ailing"):
-        data = noted.event.data
-        if data.get("workload") and "whole" in data:
-            owners[data["whole"]] = str(data["workload"]), bool(data.get("reads"))
+
+def find_owners(events: Iterable[Event]) -> Owners:
+    marks = (event.data for event in events if event.code in ("decision", "ailing") and "whole" in event.data)
+    return {data["whole"]: (str(data["workload"]), bool(data.get("reads"))) for data in marks if data.get("workload")}
+
+
+def merge_by_workload(story: Story, outages: Sequence[Outage], logged: Owners) -> tuple[Outage, ...]:
+    """A Service for reads has an outage of its own only while its database takes writes.
+
+    logged: the owners in the whole log. A new leader that stops a removed resource does not know whose it was.
+    """
+    owners = {each.resource: logged[each.resource] for each in outages if each.meant and each.resource in logged}
+    owners |= find_owners(noted.event for noted in story.noted)
 
     merged = [each for each in outages if each.resource not in owners]
     for workload in dict.fromkeys(name for name, _ in owners.values()):

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from math import inf
 
-from hamgr.api.adopted_outages import merge_by_workload
+from hamgr.api.adopted_outages import Owners, find_owners, merge_by_workload
 from hamgr.api.events import (
     ADOPTED_DOWN,
     FENCE_DECIDED,
@@ -55,7 +55,10 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     stories = group_stories(events, fences)
     overlaps = [event for _, event in events if event.code == TWO_SERVERS]
     stops = [(number, event) for number, event in events if event.code == ADOPTED_DOWN]
-    told = ((story, _told(story, first, readings, stops)) for story in stories if (first := story.first) is not None)
+    owners = find_owners(event for _, event in events)
+    told = (
+        (story, _told(story, first, readings, stops, owners)) for story in stories if (first := story.first) is not None
+    )
     resets = [event for _, event in events if event.code == CONNECTIONS_RESET]
     found = [
         add_resets(doubt_overlapped_data(incident, story, overlaps), story.fences, story.lost, resets)
@@ -191,7 +194,9 @@ def _story_at(stories: Sequence[Story], at: float) -> Story | None:
     return begun[-1] if begun and at <= begun[-1].noted[-1].at + _REST_S else None
 
 
-def _told(story: Story, first: Noted, readings: Sequence[Numbered], stops: Sequence[Numbered]) -> Incident:
+def _told(
+    story: Story, first: Noted, readings: Sequence[Numbered], stops: Sequence[Numbered], owners: Owners
+) -> Incident:
     """stops: the events that began the outages of pairs and adopted databases."""
     outages = tuple(list_outages(story))
     is_own = is_fault(first.event) or is_observed_outage(first.event) or is_displacement(first.event) or story.drains
@@ -211,7 +216,7 @@ def _told(story: Story, first: Noted, readings: Sequence[Numbered], stops: Seque
         cause=_cause(story, first, [each for at, each in stops if story.noted[0].number < at < story.noted[-1].number]),
         ordered=bool(story.drill) or story.is_trial or not (story.is_unasked or story.failures),
         nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
-        outages=merge_by_workload(story, outages),
+        outages=merge_by_workload(story, outages, owners),
         steps=tuple(Step(text_of(s.at), round(s.at - began, 3), s.kind, s.text, s.who) for s in steps),
         data=data,
         data_certain=certain,

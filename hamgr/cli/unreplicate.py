@@ -170,5 +170,5 @@ def unreplicate(
         if claims is not None and planned.moves:
             claims.retain_disks()
         planned.run(move)
-        report("\n".join(_summarize_move(planned, found, moved) if moved else _summarize(planned, found)))
+        report(fitted(*(_summarize_move(planned, found, moved) if moved else _summarize(planned, found))))
     return Exit.OK

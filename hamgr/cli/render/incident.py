@@ -204,7 +204,7 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None, *, is
     for one in incidents:
         began = day_and_time(one.began, zone)
         outage = outage_in_short(one, is_short=is_short)
-        what = one.cause
+        what = one.cause.replace(" is down: ", " was down: ") if one.over else one.cause
         if is_short and (names := list_interrupted(one)) not in what:
             what = f"{names}: {what}"
         rows.append((str(one.id or "-"), began[:19] if is_short else began, outage, what))

@@ -1,7 +1,7 @@
 """The year's list gives a planned outage its cause, and an owner can accept a warning that is meant to stay."""
 
 import pytest
-from fixtures.adopted_site import NAME, Site, lose_primary, write_pair
+from fixtures.adopted_site import EMPTY, NAME, Site, lose_primary, write_pair
 from fixtures.mode_world import World
 from fixtures.supply import supply
 from hamgr_agents.audit import Findings
@@ -61,6 +61,19 @@ def test_a_conversion_counts_once_in_place_of_what_the_leader_saw_of_it(pair):
     record_conversion(pair.cluster_state.downtimes, lambda: pair.time, RecordConversion(NAME, "replicate", 21), "anna")
     pair.advance()
     assert list_year(pair) == ([f"{NAME} was down: a planned conversion to a pair"], 1, 0)
+
+
+@pytest.mark.parametrize("has_new_leader", [False, True])
+def test_the_stop_of_a_removed_pair_is_part_of_its_conversion(pair, has_new_leader):
+    pair.apply(EMPTY)
+    if has_new_leader:
+        pair.lead()
+    pair.settle()
+    pair.advance(5)
+    conversion = RecordConversion(NAME, "unreplicate", 21)
+    record_conversion(pair.cluster_state.downtimes, lambda: pair.time, conversion, "anna")
+    pair.advance()
+    assert list_year(pair) == ([f"{NAME} was down: a planned conversion to a single server"], 1, 0)
 
 
 def test_replicate_and_unreplicate_each_report_their_outage_and_a_repeated_one_does_not():
