@@ -11,8 +11,13 @@ type Owners = Mapping[str, tuple[str, bool]]  # by resource: the workload, and w
 
 
 def find_owners(events: Iterable[Event]) -> Owners:
-    marks = (event.data for event in events if event.code in ("decision", "ailing") and "whole" in event.data)
-    return {data["whole"]: (str(data["workload"]), bool(data.get("reads"))) for data in marks if data.get("workload")}
+    """Each instance is listed too, because a removed set is stopped instance by instance."""
+    owners = {}
+    for event in events:
+        data = event.data
+        if event.code in ("decision", "ailing") and data.get("workload") and "whole" in data:
+            owners[data["whole"]] = owners[event.resource] = str(data["workload"]), bool(data.get("reads"))
+    return owners
 
 
 def merge_by_workload(story: Story, outages: Sequence[Outage], logged: Owners) -> tuple[Outage, ...]:
