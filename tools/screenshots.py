@@ -55,6 +55,7 @@ def crashed_cluster() -> Iterator[Path]:
                 cluster.sandbox.crash(host)
             cluster.sandbox.start(host)
             cluster.await_whole(1)
+            cluster.await_disk_usage()
             yield cluster.sandbox.kubeconfig
 
 

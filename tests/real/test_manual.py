@@ -21,7 +21,6 @@ from hamgr_sandbox.examples import read_example
 from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr import __version__
-from hamgr.cli.render.protected import render_short_status
 from hamgr.kube.objects import DEPLOYMENT, POD, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 
@@ -299,7 +298,7 @@ def test_a_hasty_probe_is_corrected_and_the_printed_undo_brings_it_back(cluster,
 
 
 def test_the_daily_checks_say_that_the_database_can_fail_over(cluster, reader):
-    cluster.until(lambda: re.search(r"\d%", render_short_status(cluster.status())))
+    cluster.await_disk_usage()
     assert re.search(rf"{DATABASE} +1/1 +n\d +yes", reader.run(DAILY, "hamgr status"))
     assert "CLUSTER OK" in reader.run(DAILY, "status -s")
     (spare,) = set(cluster.sandbox.node_names) - {node_of(cluster.find_database())}
