@@ -22,5 +22,5 @@ def read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj, 
     try:
         return kind, kube.get(kind.path(name, namespace)), format_id(namespace, kind, name)
     except NotFound:
-        text = f"{reference} does not exist in namespace {namespace}: check the name, or add -n NAMESPACE"
+        text = f"{reference} does not exist in namespace {namespace}: check the name and -n NAMESPACE"
         raise CommandError(text, Exit.NO_OBJECT) from None

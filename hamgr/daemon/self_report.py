@@ -135,6 +135,7 @@ class SelfReport:
             is_follower = self._last_leader not in ("", node) and not self._has_led_lately()
             if not (is_follower or self._no_leader.has_warned):
                 text = f"hamgrd on {node} is stopping, and cannot tell whether another one runs: {error}"
+                text += ". That is expected if you are uninstalling hamgr"
                 self.sender.tell(describe_hamgr("stopping", text, "warning", node, now))
             return
         stop = {"node": node, "at": text_of(now)}

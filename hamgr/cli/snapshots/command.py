@@ -46,9 +46,15 @@ class SnapshotGroup(click.Group):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if any(word in ctx.help_option_names for word in args) and not self.commands.keys() & args:
             args = [TAKE, "--help"] if any("/" in word for word in args) else ["--help"]
-        elif args and args[0] not in self.commands and (args[0].startswith("-") or "/" in args[0] or len(args) == 1):
+        elif args and args[0] not in self.commands and not _is_mistyped_verb(args):
             args = [TAKE, *args]
         return super().parse_args(ctx, args)
+
+
+def _is_mistyped_verb(args: list[str]) -> bool:
+    """As in `snapshot lst deployment/db`. In `snapshot db --every 24h`, only the workload's kind is missing."""
+    first, *rest = args
+    return not (first.startswith("-") or "/" in first) and any("/" in word for word in rest)
 
 
 def _check_interval(_ctx: click.Context, _option: click.Parameter, value: str) -> str:

@@ -78,7 +78,7 @@ class Workload:
         try:
             return cls(kind, kube.get(kind.path(name, namespace)))
         except NotFound as error:
-            text = f"{reference} does not exist in namespace {namespace}: check the name, or add -n NAMESPACE"
+            text = f"{reference} does not exist in namespace {namespace}: check the name and -n NAMESPACE"
             raise NotFound(error.code, error.reason, text) from None
 
     def __str__(self) -> str:

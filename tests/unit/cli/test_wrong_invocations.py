@@ -20,6 +20,8 @@ TABLE = (
     ("get pods", USAGE, "there is no command 'get': it is `hamgr list` here"),
     ("config shwo", USAGE, "No such command 'shwo'. Did you mean 'show'?"),
     ("ticket gratn t", USAGE, "No such command 'gratn'. Did you mean 'grant'?"),
+    ("snapshot lst deployment/db", USAGE, "No such command 'lst'"),
+    ("snapshot db --keep none", USAGE, "Invalid value for '--keep'"),
     ("failcount rest", USAGE, "No such command 'rest'. Did you mean 'reset'?"),
     ("sandbox crush n1", USAGE, "No such command 'crush'. Did you mean 'crash'?"),
     # options
