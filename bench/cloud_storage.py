@@ -12,7 +12,7 @@ import random
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
 from datetime import datetime
@@ -24,7 +24,7 @@ from typing import Any
 
 from cloud_cluster import PATIENCE_S, CloudCluster, wait_for
 from cloud_large import keeping_busy, warm_up
-from cloud_plan import CASES, CHARTED, LARGE_PAIRS, LARGE_SYSTEMS, PATRONI, REGISTRY_MBITS, Case, plan_faults
+from cloud_plan import CASES, CHARTED, LARGE_PAIRS, LARGE_SYSTEMS, PATRONI, REGISTRY_MBITS, Case, Setup, plan_faults
 from cloud_report import Run, draw_chart, list_report_lines, save_bars, summarize_cases
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
@@ -174,13 +174,22 @@ def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float, speed: Di
         yield Run(name, round(outage.seconds, 2), start_s, has_recovered, client.audit(), len(rows), load, steps)
 
 
+def _group_by_cluster(faults: Iterable[Sequence[str]]) -> Iterator[tuple[Setup, list[Sequence[str]]]]:
+    """Patroni gets a new cluster for each crash, because its crashed primary may not rejoin in the sandbox."""
+    for (setup, is_patroni), own in groupby(faults, lambda names: (CASES[names[0]].setup, PATRONI in names)):
+        if is_patroni:
+            yield from ((setup, [each]) for each in own)
+        else:
+            yield setup, list(own)
+
+
 def _run_missing(options: argparse.Namespace, runs: list[Run], saved: Path) -> None:
     done = Counter(run.case for run in runs)
     names = [name for name in CASES if name in (options.cases or CHARTED)]
     wanted = {name: min(options.runs, CASES[name].most_faults or options.runs) for name in names}
     faults = plan_faults({name: count - done[name] for name, count in wanted.items()})
     speed = DISKS_BY_IOPS[options.iops]
-    for setup, own in groupby(faults, lambda names: CASES[names[0]].setup):
+    for setup, own in _group_by_cluster(faults):
         cluster = CloudCluster(options.dir.resolve() / "sandbox", setup)
         try:
             cluster.up(say)
