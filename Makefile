@@ -221,7 +221,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real bench-setup ## host crashes under the README's install, beside a plain Deployment and Patroni; draws docs/images/failover.svg (root; 12 minutes with BENCH_ARGS="--runs 1"; --help lists other cases)
+bench-cloud: setup-real bench-setup ## host crashes under the README's install, beside a plain Deployment and Patroni; draws docs/images/failover.svg (root; 30 minutes with BENCH_ARGS="--runs 3"; --help lists other cases)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-setup bench-short

@@ -82,7 +82,7 @@ CASES = {
     "light": Case("Protected, light profile on three nodes", LIGHT, versus="protected"),
     "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
 }
-CHARTED = ("protected", "attacher", "large", "large-tuned", "large-pair-replica", "patroni", "plain")
+CHARTED = ("protected", "attacher", "large", "large-tuned", "large-pair", "large-pair-replica", "patroni", "plain")
 """The README's bars, in their order."""
 
 
