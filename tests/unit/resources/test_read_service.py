@@ -115,9 +115,10 @@ def test_a_terminal_gets_the_changes_to_the_week_and_only_the_unusual_warnings(m
     world.findings = (Finding("agent-note", notes, resource="db-db:0", data={BRIEF: "table app.old is MyISAM"}),)
     full, short = deepcopy(world).run("replicate", "--full"), world.run("replicate")
     preview = short.stdout.partition("Step 1")[0]
-    assert len(preview.splitlines()) == 7
+    assert len(preview.splitlines()) == 8
     for words in ("restarts once", "new 1Gi disk", "Service db-ro", "service/db", "a third", "replicas: 0", "--force"):
         assert words in preview
+    assert "`snapshot` and `restore` do not work for a pair" in preview
     assert "Warning: table app.old is MyISAM\n" in short.stderr
     assert "container exporter will also run beside the replica" in short.stderr
     for detail in ("log_bin from OFF", "kubectl -n shop patch", "cluster file"):
